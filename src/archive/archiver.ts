@@ -2,7 +2,7 @@
 import { KvorumError } from '../base/errors/error.js';
 import { CatalogFollower, checkCluster, completeCatalog } from './catalog.js';
 import { Chains, type ChainTuning } from './chains.js';
-import { openArchive, type OpenedArchive } from './segments.js';
+import { isDamage, openArchive, type OpenedArchive } from './segments.js';
 import { CLAIM_MS, type ArchiveSource, type Catalog, type Report, type Verdict } from './source.js';
 import type { ArchiveTarget } from './target.js';
 import { ENDED, Tenure, type TenureOptions } from './tenure.js';
@@ -16,13 +16,14 @@ export interface Tuning extends WriterTuning, ChainTuning {
 
 const MIB = 1024 * 1024;
 
-/** A write is read within 2 s, and stored within 5 s more. An idle cluster costs three requests a minute. */
+/** A write is read within 2 s, and stored within 5 s more. An idle cluster costs about five requests a minute. */
 export const DEFAULT_TUNING: Tuning = {
   busyMs: 5000,
   idleMs: 20_000,
   objectBytes: 8 * MIB,
   backlogBytes: 64 * MIB,
   fullEvery: 64,
+  auditMs: 60_000,
   pollMs: 250,
   idlePollMs: 2000,
   chainMs: 24 * 3_600_000,
@@ -49,6 +50,12 @@ interface Claim {
   readonly reports: number;
   readonly catalog: Catalog;
   readonly opened: OpenedArchive;
+}
+
+/** Without its contents, an archive cannot be told from that of another cluster, so it is not continued. */
+function adviseOnDamage(error: unknown): never {
+  if (!isDamage(error)) throw error;
+  throw new KvorumError(error.code, `${error.message}. Put the object back, or archive to a new prefix or directory`);
 }
 
 export class Archiver {
@@ -90,7 +97,7 @@ export class Archiver {
     const { newWriter, onNotice, source, target } = this.#options;
     const writer = newWriter();
     const open = async (): Promise<Pick<Claim, 'catalog' | 'opened'>> => {
-      const opened = await tenure.persist(`reading ${target.address}`, () => openArchive(target));
+      const opened = await tenure.persist(`reading ${target.address}`, () => openArchive(target).catch(adviseOnDamage));
       const catalog = await tenure.persist('reading the catalog', () =>
         completeCatalog(source, opened.contents?.summary),
       );
@@ -151,7 +158,7 @@ export class Archiver {
     });
     const report = async (isLast: boolean): Promise<void> => {
       const { restorableToMs: toMs } = writer;
-      const restorableToMs = toMs && Math.min(toMs, follower.copiesDueMs);
+      const restorableToMs = writer.isWhole ? toMs && Math.min(toMs, follower.copiesDueMs) : null;
       const askedMs = clock.monotonicMs();
       const verdict = await this.#report({
         writer: id,
@@ -168,7 +175,8 @@ export class Archiver {
       for (await tenure.sleep(tuning.reportMs); !tenure.hasEnded; await tenure.sleep(tuning.reportMs))
         await tenure.persist('the report to the cluster', () => report(false));
     };
-    for (const task of [keepReporting(), follower.run(target.address), writer.expire()]) tenure.spawn(task);
+    for (const task of [keepReporting(), follower.run(target.address), writer.expire(), writer.audit()])
+      tenure.spawn(task);
     await writer.run();
     if (tenure.failure !== null) throw tenure.failure as Error;
     if (!this.#isStopped) return;

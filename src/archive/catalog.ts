@@ -99,7 +99,8 @@ export class CatalogFollower {
     const document: CatalogDocument = { settings, functions: this.#libraries.functions };
     const json = Buffer.from(JSON.stringify(document));
     const sha256 = createHash('sha256').update(json).digest('hex');
-    if (recordsOf(writer, 'catalog').at(-1)?.sha256 !== sha256)
+    const last = recordsOf(writer, 'catalog').at(-1);
+    if (last?.sha256 !== sha256 || writer.lost.has(last.id))
       await writer.addBlob([json], (blob) =>
         writer.put({ kind: 'catalog', id: writer.newId(), atMs: nowMs, sha256, blob }, nowMs),
       );
@@ -144,9 +145,11 @@ export class CatalogFollower {
     writer.summary = { ...writer.summary, dropRevision: Math.max(dropRevision, drops.at(-1)?.revision ?? 0) };
   }
 
-  /** The time of the lifetime's last copy; its start if it has none. */
+  /** The time of the lifetime's last copy; its start if it has none, or that copy is lost. */
   #copiedMs({ fromMs, keyspace }: Lifetime): number {
-    const last = recordsOf(this.#options.writer, 'copy').findLast((copy) => copy.keyspace === keyspace);
+    const { writer } = this.#options;
+    const last = recordsOf(writer, 'copy').findLast((copy) => copy.keyspace === keyspace);
+    if (last !== undefined && writer.lost.has(last.id)) return fromMs;
     return Math.max(last?.atMs ?? 0, fromMs);
   }
 

@@ -109,7 +109,7 @@ export class Chains {
 
   #needsChain(key: string, nowMs: number): boolean {
     const chain = this.#chain(this.#newest.get(key));
-    if (chain?.end !== null) return true;
+    if (chain?.end !== null || this.#options.writer.lost.has(chain.id)) return true;
     const { chainBytes, chainMs } = this.#options.tuning;
     const isLong = chain.logBytes >= Math.max(chainBytes, 4 * (chain.snapshot?.bytes ?? 0));
     return isUsable(chain) && (isLong || nowMs - chain.fromMs >= chainMs);
@@ -266,7 +266,7 @@ export class Chains {
     if (chain?.end !== null) return;
     const { cursor, revision } = page;
     const { batches, deletions, times } = timePage(chain, page, passedMs);
-    for (const { stampMs, ...deletion } of deletions) this.#deletions.add(chain.place, stampMs, deletion);
+    for (const deletion of deletions) this.#deletions.add(chain.place, deletion);
     let { logBytes, lastSequence } = chain;
     if (cursor.index > chain.cursor.index) {
       const encoded = encodeBatches(batches);

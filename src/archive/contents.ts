@@ -82,7 +82,7 @@ export interface Deletion {
   readonly id: string;
   readonly keyspaces: readonly string[];
   readonly action: 'flush' | 'range' | 'drop';
-  /** The bounds of a range. */
+  /** The bounds of a range, or a note that the last writes before a drop are not in the archive. */
   readonly detail: string;
   /** The last time at which the keys were there. */
   readonly beforeMs: number;

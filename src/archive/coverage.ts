@@ -2,6 +2,7 @@
 import {
   isUsable,
   recordsOf,
+  type ArchiveRecord,
   type Chain,
   type Contents,
   type Copy,
@@ -85,7 +86,14 @@ export function deletionsOf(contents: Table): readonly Deletion[] {
     const reachedMs = coverageOf(contents, lifetime).findLast(([startMs]) => startMs <= seenMs)?.[1] ?? 0;
     const beforeMs = Math.min(reachedMs, hasLeader ? (lifetime.toMs ?? 0) : seenMs, contents.summary.catalogMs);
     const isListed = beforeMs > Math.max(fromMs, contents.summary.fromMs);
-    return isListed ? [{ kind: 'deletion', id, keyspaces: [keyspace], action: 'drop', detail: '', beforeMs }] : [];
+    const isFinal = ({ isFinal: has, place, toMs }: Chain): boolean =>
+      has === true && place.keyspace === keyspace && toMs >= beforeMs && toMs <= (lifetime.toMs ?? 0);
+    const laterS = Math.ceil(((lifetime.toMs ?? 0) - beforeMs) / 1000);
+    const detail =
+      !hasLeader || recordsOf(contents, 'chain').some(isFinal)
+        ? ''
+        : `up to ${laterS} s later, with any writes in between`;
+    return isListed ? [{ kind: 'deletion', id, keyspaces: [keyspace], action: 'drop', detail, beforeMs }] : [];
   });
   return [...recordsOf(contents, 'deletion'), ...drops].sort((one, other) => one.beforeMs - other.beforeMs);
 }
@@ -141,4 +149,10 @@ export function planAt(contents: Table, atMs: number, names: readonly string[] =
     choices: [...chosen.values()].filter((choice) => choice !== undefined),
     lacking: [...chosen].flatMap(([keyspace, choice]) => (choice === undefined ? keyspace : [])),
   };
+}
+
+/** The chains, copies and catalog that a restore of the newest state reads. */
+export function newestRecords(contents: Table): readonly ArchiveRecord[] {
+  const sourcesOf = (choice: Choice): readonly ArchiveRecord[] => ('copy' in choice ? [choice.copy] : choice.chains);
+  return [...planAt(contents, Infinity).choices.flatMap(sourcesOf), ...recordsOf(contents, 'catalog').slice(-1)];
 }

@@ -26,36 +26,51 @@ export function deletionIn(payload: Uint8Array): Pick<Deletion, 'action' | 'deta
 
 /** The partitions of one command are taken to delete within this time of each other. */
 const SAME_COMMAND_MS = 1000;
+/** A write that is this close to the start of a FLUSHALL counts as concurrent with it. */
+const CONCURRENT_MS = 100;
 const RECENT_MAX = 64;
 /** Every full segment repeats the list, and a test suite may flush all day. */
 const LISTED_MAX = 2000;
 
+export interface FoundDeletion extends Pick<Deletion, 'action' | 'beforeMs' | 'detail'> {
+  /** The timestamp that the deletion's batch has in the log. */
+  readonly stampMs: number;
+  /** The time of the chain's batch before that one. */
+  readonly writtenMs: number;
+}
+
 /** Lists each command once, though every partition logs it. */
 export class DeletionList {
   readonly #writer: ArchiveWriter;
-  /** The latest commands, each with its timestamp in the partitions that have shown it. */
-  readonly #recent: { record: Deletion; readonly stamps: Map<string, number> }[] = [];
+  /** The latest commands, each with its timestamp in the partitions that have shown it, and the time of their last earlier batch. */
+  readonly #recent: { record: Deletion; writtenMs: number; readonly stamps: Map<string, number> }[] = [];
 
   constructor(writer: ArchiveWriter) {
     this.#writer = writer;
   }
 
-  add(
-    { keyspace, partition }: Chain['place'],
-    stampMs: number,
-    found: Pick<Deletion, 'action' | 'beforeMs' | 'detail'>,
-  ): void {
+  add({ keyspace, partition }: Chain['place'], { stampMs, writtenMs, ...found }: FoundDeletion): void {
     const name = `${keyspace}/${partition}`;
+    // A FLUSHALL is logged like one FLUSHDB per keyspace. Two keyspaces share a row only if its time loses the writes of neither.
+    const losesWrites = (other: { readonly record: Deletion; readonly writtenMs: number }): boolean =>
+      !other.record.keyspaces.includes(keyspace) &&
+      Math.max(writtenMs, other.writtenMs) > Math.min(found.beforeMs, other.record.beforeMs) + CONCURRENT_MS;
     // During a renewal two chains of a partition show the same entry.
-    let command = this.#recent.find(
-      ({ record: { action, beforeMs, detail }, stamps }) =>
-        action === found.action &&
-        detail === found.detail &&
-        Math.abs(beforeMs - found.beforeMs) < SAME_COMMAND_MS &&
-        (stamps.get(name) ?? stampMs) === stampMs,
-    );
+    let command = this.#recent
+      .filter((each) => !losesWrites(each))
+      .find(
+        ({ record: { action, beforeMs, detail }, stamps }) =>
+          action === found.action &&
+          detail === found.detail &&
+          Math.abs(beforeMs - found.beforeMs) < SAME_COMMAND_MS &&
+          (stamps.get(name) ?? stampMs) === stampMs,
+      );
     if (command === undefined) {
-      command = { record: { kind: 'deletion', id: this.#writer.newId(), keyspaces: [], ...found }, stamps: new Map() };
+      command = {
+        record: { kind: 'deletion', id: this.#writer.newId(), keyspaces: [], ...found },
+        writtenMs,
+        stamps: new Map(),
+      };
       if (this.#recent.push(command) > RECENT_MAX) this.#recent.shift();
       // The oldest record stays in the segments until the next full one.
       for (const { id } of recordsOf(this.#writer, 'deletion').slice(0, 1 - LISTED_MAX))
@@ -63,6 +78,7 @@ export class DeletionList {
     }
     const { beforeMs, keyspaces } = command.record;
     command.stamps.set(name, stampMs);
+    command.writtenMs = Math.max(command.writtenMs, writtenMs);
     command.record = {
       ...command.record,
       keyspaces: [...new Set([...keyspaces, keyspace])].sort(),

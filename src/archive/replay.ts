@@ -185,6 +185,8 @@ export interface BackupOptions extends ReplayOptions {
    * newest revisions that the archive knows, so that fencing tokens go on above those.
    */
   readonly isForRestore: boolean;
+  /** Called for each lock or registration that a backup for a restore leaves out. */
+  readonly onLease?: () => void;
   /** False if damage may hide a later revocation, so that the backup must hold no users and tokens. */
   readonly withUsers: boolean;
 }
@@ -230,7 +232,7 @@ async function* framesAt(
         const revision = Math.max(copy.revision, isForRestore ? newestRevision(contents, chain) : 0);
         const facts = { revision, replica: 'archive', taken_at_ms: Math.min(atMs, chain.toMs), keys: copy.keys };
         const head = { ...chain.place, ...facts, ...(copy.isImporting === true && { importing: true as const }) };
-        yield* framesOf(head, selected(copy, facts.taken_at_ms, isForRestore), true);
+        yield* framesOf(head, selected(copy, facts.taken_at_ms, options), true);
       } finally {
         copy.close();
       }
@@ -278,11 +280,17 @@ function newestRevision(contents: Contents, { place }: Chain): number {
 }
 
 /** Leaves out the keys that had expired at `atMs`, which the log deletes a little later, and for a restore the leases. */
-function selected(copy: StateCopy, atMs: number, isForRestore: boolean): Pick<StateCopy, 'moving' | 'next'> {
+function selected(
+  copy: StateCopy,
+  atMs: number,
+  { isForRestore, onLease }: BackupOptions,
+): Pick<StateCopy, 'moving' | 'next'> {
   const isWanted = (item: BackupItem | CopiedCollection): boolean => {
     const value = 'values' in item ? item.values[0] : undefined;
     const expiresAtMs = ('values' in item ? value?.expiresAtMs : item.expiresAtMs) ?? Infinity;
-    return expiresAtMs >= atMs && !(isForRestore && value?.isLock === true);
+    const isLease = expiresAtMs >= atMs && isForRestore && value?.isLock === true;
+    if (isLease) onLease?.();
+    return expiresAtMs >= atMs && !isLease;
   };
   return { moving: () => copy.moving?.() ?? [], next: (maxBytes) => copy.next(maxBytes)?.filter(isWanted) ?? null };
 }

@@ -1,6 +1,6 @@
 /** Gives the batches of a chain their times in the archive (FORMAT.md, "Time"). */
-import type { Chain, Deletion, Span } from './contents.js';
-import { deletionIn } from './deletions.js';
+import type { Chain, Span } from './contents.js';
+import { deletionIn, type FoundDeletion } from './deletions.js';
 import { UNTIMED, type LoggedBatch, type LogPage } from './source.js';
 
 /** The end of a gap that goes on. */
@@ -13,8 +13,7 @@ export type ChainTimes = Pick<Chain, 'fromMs' | 'gaps' | 'lastMs' | 'toMs'>;
 export interface TimedPage {
   readonly times: ChainTimes;
   readonly batches: readonly LoggedBatch[];
-  /** Each with the timestamp that its batch has in the log. */
-  readonly deletions: readonly (Pick<Deletion, 'action' | 'beforeMs' | 'detail'> & { readonly stampMs: number })[];
+  readonly deletions: readonly FoundDeletion[];
 }
 
 export function hasOpenGap({ gaps = [] }: Pick<Chain, 'gaps'>): boolean {
@@ -44,16 +43,16 @@ export function timePage(chain: ChainTimes, page: LogPage, passedMs: number): Ti
   const isClockBehind = page.nowMs < passedMs - SKEW_MS_MAX;
   const earliestMs = Math.max(UNTIMED.level, Math.max(chain.fromMs, chain.toMs) - SKEW_MS_MAX);
   const isTrusted = (stampMs: number): boolean => stampMs > earliestMs && !isClockBehind;
-  const deletions: TimedPage['deletions'][number][] = [];
+  const deletions: FoundDeletion[] = [];
   let { gaps = [], lastMs } = chain;
   const batches = page.batches.map(({ payload, timeMs: stampMs }): LoggedBatch => {
-    const isKnown = isTrusted(stampMs);
+    const [isKnown, writtenMs] = [isTrusted(stampMs), lastMs];
     lastMs = Math.max(isKnown ? Math.ceil(stampMs) : 0, chain.toMs + 1, lastMs);
     if (stampMs === UNTIMED.level) return { payload, timeMs: lastMs };
     const deletion = deletionIn(payload);
     // The time just before a deletion stays restorable even in a gap, since the deletion's place in the log defines it.
     if (isKnown || deletion !== null) gaps = closed(gaps, lastMs);
-    if (deletion !== null) deletions.push({ ...deletion, stampMs, beforeMs: lastMs++ });
+    if (deletion !== null) deletions.push({ ...deletion, stampMs, writtenMs, beforeMs: lastMs++ });
     if (!isKnown) gaps = opened(gaps, lastMs);
     return { payload, timeMs: lastMs };
   });

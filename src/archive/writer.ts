@@ -1,6 +1,7 @@
+import { Audit } from './audit.js';
 import { readBlob, writeBlob, type Blob } from './blobs.js';
 import { blobOf, recordsOf, withSegment, type ArchiveRecord, type Contents, type Summary } from './contents.js';
-import { restorableSpans } from './coverage.js';
+import { newestRecords, restorableSpans } from './coverage.js';
 import { blobName, segmentName } from './objects.js';
 import { expiryOf, firstNeeded, sweep } from './retention.js';
 import { isDamage, sealSegment, type Block, type OpenedArchive } from './segments.js';
@@ -17,6 +18,8 @@ export interface WriterTuning {
   readonly backlogBytes: number;
   /** Every this many segments one is full. A reader of the contents downloads the segments since then. */
   readonly fullEvery: number;
+  /** The time between two checks that the target still has the objects of the newest state. */
+  readonly auditMs: number;
 }
 
 export interface WriterOptions {
@@ -50,6 +53,8 @@ export class ArchiveWriter {
   restorableToMs: number | null;
   /** The number of the segment that will hold the next changes. */
   sequence: number;
+  /** The ids of the records that lack an object. Each stays for the times that it still restores, and gets a successor. */
+  readonly lost = new Set<string>();
   readonly #options: WriterOptions;
   readonly #changed = new Set<string>();
   #blocks: Block[] = [];
@@ -167,6 +172,34 @@ export class ArchiveWriter {
     await put(name, object);
     this.stored = contents;
     this.restorableToMs = restorableSpans(contents).at(-1)?.[1] ?? null;
+  }
+
+  /** False while the newest stored state needs an object that the target has lost. */
+  get isWhole(): boolean {
+    return (
+      this.lost.size === 0 || this.stored === null || !newestRecords(this.stored).some(({ id }) => this.lost.has(id))
+    );
+  }
+
+  /** Looks for lost objects, until the tenure ends. */
+  async audit(): Promise<void> {
+    const { target, tenure, tuning } = this.#options;
+    const audit = new Audit(target);
+    for (; !tenure.hasEnded; await tenure.sleep(tuning.auditMs)) {
+      const { stored } = this;
+      const losses = stored && (await tenure.persist('listing the archive', () => audit.losses(stored)));
+      if (losses === null) continue;
+      const records = losses.records.filter(({ id }) => !this.lost.has(id));
+      // Readers go back to the last full segment, and need every segment on the way.
+      const hidesContents = losses.lastSequence >= (this.#full?.sequence ?? Infinity);
+      if (records.length === 0 && !hidesContents) continue;
+      tenure.options.onNotice(
+        `${target.address} has lost objects, such as ${losses.example}, so the present state is stored again. kvorum archive verify lists the times that are left`,
+      );
+      for (const { id } of records) this.lost.add(id);
+      this.#full = null;
+      this.#isUrgent = true;
+    }
   }
 
   /** Deletes what has expired, until the tenure ends. */

@@ -98,7 +98,7 @@ t.test('an archive undoes mistakes, and restores a lost cluster', async (t) => {
 
   await t.test('--missing undoes the flush, and brings no lock back', async (t) => {
     const restored = await kvorum('restore', target, '--at', before('flush'), '--missing', '--keyspace', 'default');
-    t.equal(restored.exit, 0, restored.stderr);
+    t.matchStrict(restored, { exit: 0, stderr: /1 locks and registrations are left out/ });
     const expected = ['list=list', 'user:1=in the snapshot', 'user:2=newer', 'user:3=just before the flush'];
     t.strictSame(valuesOf(await kvorum('export', '--keyspace', 'default')), expected);
   });
@@ -125,6 +125,20 @@ t.test('an archive undoes mistakes, and restores a lost cluster', async (t) => {
     t.teardown(() => inMemory.close());
     await archiverOf(t, target, inMemory).until('stderr', /^reading the catalog fails: .* history id/);
     t.equal((await kvorum('archive', 'forget', target)).stdout, `forgot ${target}\n`);
+  });
+
+  await t.test('a single replica gets a semisync keyspace without a write quorum', async (t) => {
+    const single = await startCalmCluster({ default: {} }, undefined, 1);
+    t.teardown(() => single.close());
+    const restored = await run(['restore', target, '--keyspace', 'feed', '--node', addressOf(single)]);
+    t.matchStrict(restored, { exit: 0, stdout: /^created feed\n1 keys restored/, stderr: /feed has no follower here/ });
+  });
+
+  await t.test('wrong targets are refused', async (t) => {
+    const mistyped = join(folder, 'unmounted', 'archive');
+    t.matchStrict((await kvorum('archive', 'run', mistyped)).stderr, /unmounted does not exist/);
+    t.matchStrict((await kvorum('archive', 'run', join(folder, 'data', 'n1'))).stderr, /data directory of a replica/);
+    t.matchStrict((await run(['export', mistyped, '--at', '1 hour ago'])).stderr, /no such file or directory/);
   });
 
   await t.test('damage is named, and the times before it stay', async (t) => {

@@ -8,7 +8,7 @@ export const BACKUP_ERRORS = {
     resp: 'ERR',
     exit: 9,
     retry: 'never',
-    help: '`kvorum archive verify` names all such objects, and the times that can still be restored.',
+    help: 'Put the objects back, or restore a time that `kvorum archive verify` still lists.',
   },
   archive_of_other_cluster: {
     title: 'The target holds the archive of another cluster',

@@ -13,7 +13,7 @@ import { duration } from '../times.js';
 import { withArchive, withStores } from '../transfer/archive/archived-backup.js';
 import { clusterSource } from '../transfer/archive/cluster-source.js';
 import { overviewOf, overviewText, type Overview } from '../transfer/archive/overview.js';
-import { openTarget } from '../transfer/archive/targets.js';
+import { checkWritable, openTarget } from '../transfer/archive/targets.js';
 import { Progress } from '../transfer/progress.js';
 import { clientCommand, clientOf, wantsJson } from './client-command.js';
 
@@ -64,6 +64,7 @@ async function run(address: string, { copyEvery, keep }: RunFlags, command: Comm
     if (isKvorumError(error) && ['forbidden', 'unauthenticated', 'wrong_password'].includes(error.code)) throw error;
   });
   const target = await openTarget(address);
+  checkWritable(target);
   const archiver = new Archiver({
     source,
     target,

@@ -56,6 +56,15 @@ export async function createKeyspace(
     // The number is taken, or the cluster is being upgraded. `compareNumbers` warns of the one that the keyspace gets.
     if (database !== undefined && /database/i.test(error.message))
       return await createKeyspace(client, name, unnumbered, warn);
+    if (error.code === 'bad_request' && !('writeQuorum' in options) && error.message.includes(`${name}.writeQuorum`)) {
+      // Even the default needs a follower.
+      await createKeyspace(client, name, { ...options, writeQuorum: 0, allowAsync: true }, warn).catch(() =>
+        Promise.reject(error),
+      );
+      return warn(
+        `Keyspace ${name} has no follower here, and so a write quorum of 0. Raise that once it has followers.`,
+      );
+    }
     const given = CLUSTER_BOUND.filter((option) => option in options);
     const refused = given.find((option) => new RegExp(`\\b${name}\\.${option}\\b`).test(error.message)) ?? given[0];
     if (error.code !== 'bad_request' || refused === undefined) throw error;

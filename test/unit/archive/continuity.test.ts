@@ -12,6 +12,7 @@ import { openArchive } from '../../../src/archive/segments.js';
 import { DOUBTFUL_BREAKS, type ArchiveSource } from '../../../src/archive/source.js';
 import type { ArchiveTarget } from '../../../src/archive/target.js';
 import { KvorumError } from '../../../src/base/errors/error.js';
+import { commandOf } from '../../../src/api/resp/across/move-side.js';
 import { frozenTarget } from '../../../src/lab/sim/clients/archive/target.js';
 import { adminOf } from '../../../src/replica/routing/keyspace-admin.js';
 import { SimulatedFileSystem } from '../../../src/storage/memory/simulated-file-system.js';
@@ -26,10 +27,10 @@ class Archived {
   readonly notices: string[] = [];
   /** The acknowledged writes, with the cluster times of their requests and replies. */
   readonly writes: { readonly key: string; readonly sentMs: number; readonly doneMs: number }[] = [];
-  readonly #objects = new Map<string, Uint8Array>();
+  readonly objects = new Map<string, Uint8Array>();
   readonly #target: ArchiveTarget = {
-    ...frozenTarget(this.#objects),
-    put: (name, content) => Promise.resolve(void this.#objects.set(name, content)),
+    ...frozenTarget(this.objects),
+    put: (name, content) => Promise.resolve(void this.objects.set(name, content)),
   };
   #writers = 0;
   /** The partition whose snapshots fail. */
@@ -93,7 +94,7 @@ class Archived {
       copyEveryMs: 3_600_000,
       newWriter: () => `w${++this.#writers}`,
       onNotice: (text) => this.notices.push(text),
-      tuning: { busyMs: 300, idleMs: 300 },
+      tuning: { busyMs: 300, idleMs: 300, auditMs: 2000 },
     });
     const running = archiver.run();
     this.stop = () => (archiver.stop(), running);
@@ -187,7 +188,7 @@ for (const engine of ['raft', 'semisync']) {
     await archived.cluster.sleep(1000);
     const after = await archived.caughtUp();
     const [drop, ...others] = deletionsOf(after);
-    t.strictSame([drop?.action, drop?.keyspaces, others], ['drop', ['shop'], []]);
+    t.strictSame([drop?.action, drop?.keyspaces, drop?.detail, others], ['drop', ['shop'], '', []]);
     t.equal(restorableSpans(after)[0]?.[1], drop?.beforeMs);
     t.strictSame(await archived.keysAt(after, drop!.beforeMs), new Set(archived.writes.map(({ key }) => key)));
     t.strictSame(archived.notices, ['archiving cluster local to s3://simulated/archive']);
@@ -284,4 +285,53 @@ t.test('after a forced promotion the past has the lost write, and the newest sta
   );
   t.strictSame(await archived.keysAt(contents, lostMs), new Set(['key-1-', 'key-2-']));
   t.strictSame(await archived.keysAt(contents, Infinity), new Set(['key-1-', 'key-3-']));
+});
+
+for (const folder of ['', 'data/', 'log/']) {
+  t.test(
+    `an archiver stores the present state again after its target has lost ${folder || 'everything'}`,
+    async (t) => {
+      const archived = await Archived.start(t, { keyspaces: { default: {}, loose: { engine: 'lww' } } });
+      await archived.put('loose');
+      await archived.writeDuring('default', archived.caughtUp());
+      for (const name of archived.objects.keys()) if (name.startsWith(folder)) archived.objects.delete(name);
+      await archived.cluster.sleep(3000);
+      await archived.put('default');
+      const keys = await archived.keysAt(await archived.caughtUp(), Infinity);
+      // The copy of `loose` is older than its write, unless the copy was lost and made again.
+      const expected = archived.writes.slice(folder === 'log/' ? 1 : 0).map(({ key }) => key);
+      t.strictSame(keys, new Set(expected));
+      await archived.cluster.sleep(5000);
+      t.equal(archived.notices.filter((text) => text.includes('has lost objects')).length, 1);
+    },
+  );
+}
+
+t.test('flushes of two keyspaces share a row only if no write lies between them', async (t) => {
+  const archived = await Archived.start(t, { keyspaces: { default: {}, other: {} } });
+  const flush = (name: string) => submitted(archived.router.keyspace(name)!, commandOf([['flushdb']]));
+  for (const hasWrite of [false, true]) {
+    await archived.put('default');
+    await archived.put('other');
+    await flush('default');
+    await archived.cluster.sleep(300);
+    if (hasWrite) await archived.put('other');
+    await flush('other');
+    await archived.cluster.sleep(2000);
+  }
+  t.strictSame(
+    deletionsOf(await archived.caughtUp()).map(({ keyspaces }) => keyspaces),
+    [['default', 'other'], ['default'], ['other']],
+  );
+});
+
+t.test('a drop during a long outage of the archiver says that writes are missing', async (t) => {
+  const archived = await Archived.start(t);
+  await archived.router.system!.create('shop', {});
+  await archived.caughtUp();
+  await archived.stop();
+  await archived.router.system!.drop('shop');
+  await archived.cluster.sleep(70_000);
+  archived.run();
+  t.matchStrict(deletionsOf(await archived.caughtUp())[0]?.detail, /^up to 7\d s later/);
 });

@@ -1,17 +1,18 @@
 /** An archive as the source of `restore` and `export`: it is replayed into a temporary backup file. */
-import { createWriteStream, readdirSync } from 'node:fs';
+import { accessSync, constants, createWriteStream, existsSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
 import { Option } from 'commander';
 import { recordsOf, type Contents } from '../../../archive/contents.js';
 import { planAt, reachOf, restorableSpans, type Choice } from '../../../archive/coverage.js';
-import { originOf, SEGMENTS } from '../../../archive/objects.js';
+import { BLOBS, originOf, SEGMENTS } from '../../../archive/objects.js';
 import { backupAt } from '../../../archive/replay.js';
 import { isDamage, openArchive } from '../../../archive/segments.js';
 import { surveyArchive, type Survey } from '../../../archive/survey.js';
 import type { ArchiveTarget } from '../../../archive/target.js';
 import { systemClock } from '../../../base/clock.js';
 import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
+import { failureOf } from '../../failure.js';
 import { visible } from '../../output/visible.js';
 import { instant, localText, utcText } from '../../times.js';
 import { withBackups, type NamedFile } from '../backup-chain.js';
@@ -41,14 +42,24 @@ export function isArchive(source: string): boolean {
   if (isArchiveAddress(source)) return true;
   try {
     return readdirSync(join(source, SEGMENTS)).some((name) => originOf(SEGMENTS + name) !== null);
-  } catch {
+  } catch (error) {
+    // An archive's folders are private, so another user finds the archive but cannot list it.
+    if ((error as NodeJS.ErrnoException).code === 'EACCES' && existsSync(join(source, BLOBS))) return true;
     return false; // The reader of files and data directories reports the cause.
   }
 }
 
 /** Throws `usage` if --at is given for a source that has only one time. */
-export function refuseTime(at: number | undefined, source = 'the running cluster'): void {
-  if (at !== undefined) throw new KvorumError('usage', `--at needs an archive, and ${source} is none`);
+export function refuseTime(at: number | undefined, source?: string): void {
+  if (at === undefined) return;
+  try {
+    // A missing or unreadable path may well be meant as an archive, so its own error comes first.
+    if (source !== undefined && source !== '-' && statSync(source).isDirectory())
+      accessSync(source, constants.R_OK | constants.X_OK);
+  } catch (error) {
+    throw failureOf(error);
+  }
+  throw new KvorumError('usage', `--at needs an archive, and ${source ?? 'the running cluster'} is none`);
 }
 
 /** Gives `use` the backup files that the arguments of `restore` or `export` name, or the replayed state of an archive. */
@@ -89,7 +100,7 @@ export async function withArchive<Result>(
       damage[0] ??
       new KvorumError(
         'time_not_archived',
-        `${target.address} holds no archive. kvorum archive run writes its first segment after 5 s`,
+        `${target.address} holds no archive. Check the address, and the messages of kvorum archive run, which normally writes its first segment after 5 s`,
       )
     );
   } finally {
@@ -121,18 +132,22 @@ async function replayTo(file: string, target: ArchiveTarget, found: Survey, want
     const { at = Infinity, isForRestore, users, warn } = wanted;
     const { choices, lacking } = choose(target, known, wanted);
     const hasNewestUsers = found.damage.length === 0 && newestCatalog(known) === newestCatalog(found);
-    let bytes = 0;
+    let [bytes, leases] = [0, 0];
     const onProgress = (read: number): void => {
       bytes += read;
       progress.show(() => `replayed ${bytesText(bytes)}`);
     };
     const options = { target, contents, isForRestore, withUsers: hasNewestUsers || users === true, onProgress };
     await withStores((newStore) =>
-      pipeline(backupAt(choices, at, { ...options, newStore }), createWriteStream(file, { mode: 0o600 })),
+      pipeline(
+        backupAt(choices, at, { ...options, newStore, onLease: () => leases++ }),
+        createWriteStream(file, { mode: 0o600 }),
+      ),
     );
     for (const line of timeLines(choices, at)) progress.line(visible(line));
     for (const { message } of damage) warn(message);
     if (lacking.length > 0) warn(`The archive has no complete state of ${lacking.join(', ')}, which is left out.`);
+    if (leases > 0) warn(`${leases} locks and registrations are left out, since their owners are of the past.`);
     if (isForRestore && !hasNewestUsers)
       warn('The damage may hide that users or tokens were revoked, so only --users restores any.');
     for (const { end, place } of choices.flatMap((choice) => ('chains' in choice ? choice.chains : [])))
@@ -172,11 +187,12 @@ function choose(
       .slice(0, 3)
       .join('');
     const what = at === undefined ? 'its newest state' : localText(at);
-    const [isInside, some] = [
-      at !== undefined && spans.some(([from]) => from < at) && spans.some(([, to]) => to > at),
-      plan.lacking.join(', '),
-    ];
-    const detail = `${why}${address} cannot restore ${what}${isInside ? `, which is in a gap of ${some}; --keyspace restores others` : ''}. ${nearestText(contents, keyspaces, at ?? Infinity)}`;
+    const isBegun = at !== undefined && at >= contents.summary.fromMs && at <= contents.summary.catalogMs;
+    const gap =
+      isBegun && plan.lacking.length > 0
+        ? `, which is in a gap of ${plan.lacking.join(', ')}; --keyspace restores others`
+        : '';
+    const detail = `${why}${address} cannot restore ${what}${gap}. ${nearestText(contents, keyspaces, at ?? Infinity)}`;
     throw new KvorumError(damage.length > 0 ? 'archive_damaged' : 'time_not_archived', detail);
   }
   const absent = keyspaces.find((name) => !plan.choices.some(({ keyspace }) => keyspace === name));

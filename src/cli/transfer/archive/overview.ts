@@ -39,11 +39,19 @@ const OPEN_GAP_MS = 30_000;
 function gapsOf(contents: Contents): Overview['gaps'] {
   const spans = restorableSpans(contents);
   const { catalogMs } = contents.summary;
+  const names = new Set(recordsOf(contents, 'lifetime').map(({ keyspace }) => keyspace));
+  const ofEach = [...names].flatMap((name) => restorableSpans(contents, [name]));
+  const edges = [...new Set(ofEach.flatMap(([fromMs, toMs]) => [fromMs, toMs + 1]))].sort((one, other) => one - other);
   return spans.flatMap(([, endMs], at) => {
     const toMs = (spans[at + 1]?.[0] ?? (catalogMs - endMs > OPEN_GAP_MS ? catalogMs + 1 : 0)) - 1;
     if (toMs <= endMs) return [];
-    const keyspaces = [...new Set([endMs + 1, toMs].flatMap((ms) => planAt(contents, ms).lacking))];
-    return { from: utcText(endMs + 1), to: utcText(toMs), keyspaces };
+    // A gap is listed in parts, since each keyspace may enter and leave it at another time.
+    const starts = [endMs + 1, ...edges.filter((ms) => ms > endMs + 1 && ms <= toMs)];
+    return starts.map((fromMs, part) => ({
+      from: utcText(fromMs),
+      to: utcText((starts[part + 1] ?? toMs + 1) - 1),
+      keyspaces: planAt(contents, fromMs).lacking,
+    }));
   });
 }
 
@@ -115,6 +123,7 @@ export function overviewText({
     visible(`archive of cluster ${cluster}: ${bytesText(bytes)} in ${objects} objects`),
     periods.length === 0 ? 'no time can be restored' : formatTable(['from', 'to', ''], periods),
     undone.length > 0 && formatTable(['just before', 'command', 'keyspaces'], undone),
+    restorable.length > 0 && 'A command appears here about 5 s after it has run.',
     copied.length > 0 && formatTable(['leaderless keyspace', 'copies', 'last'], copied),
     damage.length > 0 && damage.map((message) => visible(message)).join('\n'),
   ];

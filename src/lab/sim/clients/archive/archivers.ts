@@ -28,6 +28,7 @@ function drawTuning(prng: Prng): Tuning {
     chainBytes: pick(prng, [10_000, 1_000_000]),
     catalogPollMs: pick(prng, [100, 300]),
     reportMs: 500,
+    auditMs: 3000,
   };
 }
 

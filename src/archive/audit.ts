@@ -1,0 +1,62 @@
+/** Notices that a target has lost objects, as by a lost mount or a lifecycle rule, while writing to it still succeeds. */
+import { objectsOf } from './blobs.js';
+import { blobOf, type ArchiveRecord, type Contents } from './contents.js';
+import { newestRecords } from './coverage.js';
+import { BLOBS, originOf, SEGMENTS } from './objects.js';
+import { segmentsBetween } from './segments.js';
+import type { ArchiveTarget } from './target.js';
+
+/** A bucket lists 1,000 objects per request, so an audit of the log costs about two requests per interval. */
+const LISTED_PER_INTERVAL = 2000;
+
+export interface Losses {
+  /** The name of one missing object. */
+  readonly example: string;
+  /** The chains, copies and catalog of the newest state that need a missing object. */
+  readonly records: readonly ArchiveRecord[];
+  /** The highest number of a missing segment; 0 if none is missing. */
+  readonly lastSequence: number;
+}
+
+async function namesIn(target: ArchiveTarget, folder: string): Promise<ReadonlySet<string>> {
+  const names = new Set<string>();
+  for await (const { name } of target.list(folder)) names.add(name);
+  return names;
+}
+
+/** Compares the target's listing with the stored contents: the blobs each time, and a long log less often. */
+export class Audit {
+  readonly #target: ArchiveTarget;
+  /** The audits until the next one that lists the log. */
+  #skips = 0;
+
+  constructor(target: ArchiveTarget) {
+    this.#target = target;
+  }
+
+  /** Resolves to null if nothing is missing. */
+  async losses(contents: Contents): Promise<Losses | null> {
+    const newest = newestRecords(contents);
+    const blobs = await namesIn(this.#target, BLOBS);
+    const missingParts = (record: ArchiveRecord): readonly string[] =>
+      [blobOf(record) ?? []]
+        .flat()
+        .flatMap(objectsOf)
+        .filter((name) => !blobs.has(name));
+    const parts = newest.flatMap(missingParts);
+    const segments = parts.length > 0 || this.#skips-- <= 0 ? await this.#missingSegments(contents) : [];
+    const sequences = segments.map((name) => originOf(name)?.sequence ?? 0);
+    const lacksEntries = (record: ArchiveRecord): boolean =>
+      record.kind === 'chain' && sequences.some((each) => each >= record.firstSequence && each <= record.lastSequence);
+    const example = parts[0] ?? segments.at(-1);
+    if (example === undefined) return null;
+    const records = newest.filter((record) => missingParts(record).length > 0 || lacksEntries(record));
+    return { example, records, lastSequence: sequences.at(-1) ?? 0 };
+  }
+
+  async #missingSegments(contents: Contents): Promise<readonly string[]> {
+    const listed = await namesIn(this.#target, SEGMENTS);
+    this.#skips = Math.floor(listed.size / LISTED_PER_INTERVAL);
+    return [...segmentsBetween(contents, 0, Infinity)].filter((name) => !listed.has(name));
+  }
+}
