@@ -52,12 +52,6 @@ interface Claim {
   readonly opened: OpenedArchive;
 }
 
-/** Without its contents, an archive cannot be told from that of another cluster, so it is not continued. */
-function adviseOnDamage(error: unknown): never {
-  if (!isDamage(error)) throw error;
-  throw new KvorumError(error.code, `${error.message}. Put the object back, or archive to a new prefix or directory`);
-}
-
 export class Archiver {
   readonly #options: ArchiverOptions;
   readonly #tuning: Tuning;
@@ -72,7 +66,7 @@ export class Archiver {
     this.#tenure = new Tenure(options);
   }
 
-  /** Resolves after `stop`. Outlasts every outage, and rejects only with `archive_of_other_cluster`, or if it has a defect. */
+  /** Resolves after `stop`. Outlasts every outage, and rejects only with `archive_of_other_cluster` or `archive_damaged`, or if it has a defect. */
   async run(): Promise<void> {
     while (!this.#isStopped) {
       const tenure = (this.#tenure = new Tenure(this.#options));
@@ -97,7 +91,15 @@ export class Archiver {
     const { newWriter, onNotice, source, target } = this.#options;
     const writer = newWriter();
     const open = async (): Promise<Pick<Claim, 'catalog' | 'opened'>> => {
-      const opened = await tenure.persist(`reading ${target.address}`, () => openArchive(target).catch(adviseOnDamage));
+      const opened = await tenure.persist(`reading ${target.address}`, () =>
+        openArchive(target).catch((error: Error) => (isDamage(error) ? error : Promise.reject(error))),
+      );
+      // Starting anew would delete what the missing object still makes restorable, if it is put back.
+      if (opened instanceof Error)
+        throw new KvorumError(
+          opened.code,
+          `${opened.message}. To go on without it, archive to a new prefix or directory`,
+        );
       const catalog = await tenure.persist('reading the catalog', () =>
         completeCatalog(source, opened.contents?.summary),
       );

@@ -16,12 +16,25 @@ export interface Losses {
   readonly records: readonly ArchiveRecord[];
   /** The highest number of a missing segment; 0 if none is missing. */
   readonly lastSequence: number;
+  /** See `isOvertaken`. */
+  readonly isOvertaken: boolean;
 }
 
-async function namesIn(target: ArchiveTarget, folder: string): Promise<ReadonlySet<string>> {
+export async function namesIn(target: ArchiveTarget, folder: string): Promise<ReadonlySet<string>> {
   const names = new Set<string>();
   for await (const { name } of target.list(folder)) names.add(name);
   return names;
+}
+
+/**
+ * True if readers would follow another writer's segment instead of the last one of `contents`. That happens when a lost mount
+ * returns with an older and longer archive.
+ */
+export function isOvertaken({ segments }: Contents, names: Iterable<string>): boolean {
+  const [writer, , last = 0] = segments.at(-1) ?? [];
+  return [...names]
+    .map(originOf)
+    .some((origin) => origin !== null && origin.sequence >= last && origin.writer !== writer);
 }
 
 /** Compares the target's listing with the stored contents: the blobs each time, and a long log less often. */
@@ -44,19 +57,16 @@ export class Audit {
         .flatMap(objectsOf)
         .filter((name) => !blobs.has(name));
     const parts = newest.flatMap(missingParts);
-    const segments = parts.length > 0 || this.#skips-- <= 0 ? await this.#missingSegments(contents) : [];
+    if (parts.length === 0 && this.#skips-- > 0) return null;
+    const listed = await namesIn(this.#target, SEGMENTS);
+    this.#skips = Math.floor(listed.size / LISTED_PER_INTERVAL);
+    const segments = [...segmentsBetween(contents, 0, Infinity)].filter((name) => !listed.has(name));
     const sequences = segments.map((name) => originOf(name)?.sequence ?? 0);
     const lacksEntries = (record: ArchiveRecord): boolean =>
       record.kind === 'chain' && sequences.some((each) => each >= record.firstSequence && each <= record.lastSequence);
     const example = parts[0] ?? segments.at(-1);
     if (example === undefined) return null;
     const records = newest.filter((record) => missingParts(record).length > 0 || lacksEntries(record));
-    return { example, records, lastSequence: sequences.at(-1) ?? 0 };
-  }
-
-  async #missingSegments(contents: Contents): Promise<readonly string[]> {
-    const listed = await namesIn(this.#target, SEGMENTS);
-    this.#skips = Math.floor(listed.size / LISTED_PER_INTERVAL);
-    return [...segmentsBetween(contents, 0, Infinity)].filter((name) => !listed.has(name));
+    return { example, records, lastSequence: sequences.at(-1) ?? 0, isOvertaken: isOvertaken(contents, listed) };
   }
 }

@@ -26,7 +26,7 @@ export function deletionIn(payload: Uint8Array): Pick<Deletion, 'action' | 'deta
 
 /** The partitions of one command are taken to delete within this time of each other. */
 const SAME_COMMAND_MS = 1000;
-/** A write that is this close to the start of a FLUSHALL counts as concurrent with it. */
+/** Flushes of two keyspaces that are this close count as one FLUSHALL, with which the writes between them are concurrent. */
 const CONCURRENT_MS = 100;
 const RECENT_MAX = 64;
 /** Every full segment repeats the list, and a test suite may flush all day. */
@@ -51,10 +51,11 @@ export class DeletionList {
 
   add({ keyspace, partition }: Chain['place'], { stampMs, writtenMs, ...found }: FoundDeletion): void {
     const name = `${keyspace}/${partition}`;
-    // A FLUSHALL is logged like one FLUSHDB per keyspace. Two keyspaces share a row only if its time loses the writes of neither.
+    // A FLUSHALL is logged like one FLUSHDB per keyspace. Flushes that are further apart share a row only if no write lies between them.
     const losesWrites = (other: { readonly record: Deletion; readonly writtenMs: number }): boolean =>
       !other.record.keyspaces.includes(keyspace) &&
-      Math.max(writtenMs, other.writtenMs) > Math.min(found.beforeMs, other.record.beforeMs) + CONCURRENT_MS;
+      Math.abs(found.beforeMs - other.record.beforeMs) > CONCURRENT_MS &&
+      Math.max(writtenMs, other.writtenMs) > Math.min(found.beforeMs, other.record.beforeMs);
     // During a renewal two chains of a partition show the same entry.
     let command = this.#recent
       .filter((each) => !losesWrites(each))

@@ -1,8 +1,8 @@
-import { Audit } from './audit.js';
+import { Audit, isOvertaken, namesIn } from './audit.js';
 import { readBlob, writeBlob, type Blob } from './blobs.js';
 import { blobOf, recordsOf, withSegment, type ArchiveRecord, type Contents, type Summary } from './contents.js';
 import { newestRecords, restorableSpans } from './coverage.js';
-import { blobName, segmentName } from './objects.js';
+import { blobName, segmentName, SEGMENTS } from './objects.js';
 import { expiryOf, firstNeeded, sweep } from './retention.js';
 import { isDamage, sealSegment, type Block, type OpenedArchive } from './segments.js';
 import type { ArchiveTarget } from './target.js';
@@ -189,6 +189,12 @@ export class ArchiveWriter {
       const { stored } = this;
       const losses = stored && (await tenure.persist('listing the archive', () => audit.losses(stored)));
       if (losses === null) continue;
+      if (losses.isOvertaken) {
+        tenure.options.onNotice(
+          `${target.address} now holds another archive, as when a mount returns, and is opened again`,
+        );
+        return tenure.end();
+      }
       const records = losses.records.filter(({ id }) => !this.lost.has(id));
       // Readers go back to the last full segment, and need every segment on the way.
       const hidesContents = losses.lastSequence >= (this.#full?.sequence ?? Infinity);
@@ -214,6 +220,8 @@ export class ArchiveWriter {
         (record) => blobOf(record)?.name ?? [],
       );
       const kept = new Set([...blobs, ...this.#newBlobs]);
+      const listed = await tenure.persist('listing the archive', () => namesIn(target, SEGMENTS));
+      if (isOvertaken(stored, listed) || !isClaimed()) continue;
       await tenure.persist('deleting old objects', () => sweep(target, first, kept));
       swept = first;
     }

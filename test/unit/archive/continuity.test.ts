@@ -44,7 +44,7 @@ class Archived {
   static async start(t: Test, topology: TopologyFields = {}): Promise<Archived> {
     const archived = new Archived(await VirtualCluster.start(t, { hasDisks: true, topology }));
     t.teardown(() => archived.stop());
-    archived.run();
+    void archived.run();
     await archived.caughtUp();
     return archived;
   }
@@ -75,7 +75,7 @@ class Archived {
     throw failure;
   }
 
-  run(): void {
+  run(): Promise<void> {
     const archiver = new Archiver({
       ...this.cluster.time,
       source: {
@@ -97,7 +97,8 @@ class Archived {
       tuning: { busyMs: 300, idleMs: 300, auditMs: 2000 },
     });
     const running = archiver.run();
-    this.stop = () => (archiver.stop(), running);
+    this.stop = () => (archiver.stop(), running.catch(() => undefined));
+    return running;
   }
 
   async contents(): Promise<Contents | null> {
@@ -210,7 +211,7 @@ for (const before of [null, 'raft', 'lww']) {
       const atMs = await archived.between();
       await system.drop('brief');
       if (before === null) await system.create('brief', {});
-      archived.run();
+      void archived.run();
       const contents = await archived.caughtUp();
       const has = (names: readonly string[]) =>
         restorableSpans(contents, names).some(([a, b]) => a <= atMs && atMs <= b);
@@ -233,7 +234,7 @@ t.test('a child does not continue the parent of a dropped namesake with the same
   await system.create('shop', {});
   await archived.put('shop');
   await system.split('shop');
-  archived.run();
+  void archived.run();
   t.strictSame(planAt(await archived.caughtUp(), atMs).lacking, ['shop']);
 });
 
@@ -314,8 +315,9 @@ t.test('flushes of two keyspaces share a row only if no write lies between them'
     await archived.put('default');
     await archived.put('other');
     await flush('default');
-    await archived.cluster.sleep(300);
+    await archived.cluster.sleep(10);
     if (hasWrite) await archived.put('other');
+    await archived.cluster.sleep(300);
     await flush('other');
     await archived.cluster.sleep(2000);
   }
@@ -332,6 +334,32 @@ t.test('a drop during a long outage of the archiver says that writes are missing
   await archived.stop();
   await archived.router.system!.drop('shop');
   await archived.cluster.sleep(70_000);
-  archived.run();
+  void archived.run();
   t.matchStrict(deletionsOf(await archived.caughtUp())[0]?.detail, /^up to 7\d s later/);
+});
+
+t.test('an archiver that began on an empty mount point continues the archive that returns', async (t) => {
+  const archived = await Archived.start(t);
+  await archived.put('default');
+  const pastMs = await archived.between();
+  await archived.cluster.sleep(6000);
+  await archived.stop();
+  const mounted = new Map(archived.objects);
+  archived.objects.clear();
+  void archived.run();
+  await archived.caughtUp();
+  archived.objects.clear();
+  for (const [name, object] of mounted) archived.objects.set(name, object);
+  await archived.put('default');
+  await archived.cluster.sleep(2000);
+  const contents = await archived.caughtUp();
+  t.strictSame(await archived.keysAt(contents, Infinity), new Set(['key-0-', 'key-1-']));
+  t.strictSame(await archived.keysAt(contents, pastMs), new Set(['key-0-']));
+});
+
+t.test('an archiver refuses a target whose contents are unreadable', async (t) => {
+  const archived = await Archived.start(t);
+  await archived.stop();
+  archived.objects.delete([...archived.objects.keys()].find((name) => name.startsWith('log/'))!);
+  await t.rejects(archived.run(), { code: /^archive_damaged$/, message: /new prefix/ });
 });

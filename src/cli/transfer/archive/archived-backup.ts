@@ -147,7 +147,7 @@ async function replayTo(file: string, target: ArchiveTarget, found: Survey, want
     for (const line of timeLines(choices, at)) progress.line(visible(line));
     for (const { message } of damage) warn(message);
     if (lacking.length > 0) warn(`The archive has no complete state of ${lacking.join(', ')}, which is left out.`);
-    if (leases > 0) warn(`${leases} locks and registrations are left out, since their owners are of the past.`);
+    if (leases > 0) warn(`Locks and registrations are left out (${leases}), since their owners are of the past.`);
     if (isForRestore && !hasNewestUsers)
       warn('The damage may hide that users or tokens were revoked, so only --users restores any.');
     for (const { end, place } of choices.flatMap((choice) => ('chains' in choice ? choice.chains : [])))
