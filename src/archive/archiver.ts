@@ -1,5 +1,5 @@
 /** The archiver: it claims an archive at the cluster, and keeps the archive up to date while it holds the claim (FORMAT.md). */
-import { KvorumError } from '../base/errors/error.js';
+import { isKvorumError, KvorumError } from '../base/errors/error.js';
 import { CatalogFollower, checkCluster, completeCatalog } from './catalog.js';
 import { Chains, type ChainTuning } from './chains.js';
 import { isDamage, openArchive, type OpenedArchive } from './segments.js';
@@ -95,7 +95,7 @@ export class Archiver {
         openArchive(target).catch((error: Error) => (isDamage(error) ? error : Promise.reject(error))),
       );
       // Starting anew would delete what the missing object still makes restorable, if it is put back.
-      if (opened instanceof Error)
+      if (isKvorumError(opened))
         throw new KvorumError(
           opened.code,
           `${opened.message}. To go on without it, archive to a new prefix or directory`,
