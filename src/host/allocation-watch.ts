@@ -28,11 +28,13 @@ const MIB = 1024 * 1024;
  * application (200 writes and 50 BullMQ jobs a second) allocates about 35 MiB/s.
  */
 const YOUNG: Allowance = { bytesPerSecond: 80 * MIB, burstBytes: 240 * MIB };
+/** The allocation up to which the tightest heap needs a full collection only every 20 s or so. That application's followers allocate 13 MiB/s. */
+const TIGHT: Allowance = { bytesPerSecond: 24 * MIB, burstBytes: 72 * MIB };
 /**
- * The growth up to which a tight heap is cheap: a full collection every few seconds. That leader retains about 1 MiB/s.
+ * The growth up to which a tight heap is cheap: a full collection every few seconds. That leader retains 1 to 5 MiB/s.
  * The burst admits the flush of a small memtable, or the large batches that follow a stall.
  */
-const RETAINED: Allowance = { bytesPerSecond: 4 * MIB, burstBytes: 48 * MIB };
+const RETAINED: Allowance = { bytesPerSecond: 7 * MIB, burstBytes: 48 * MIB };
 /** The least interval between two reports. */
 const REPORT_MS = 1000;
 /** The least interval between two looks at the heap during long work. */
@@ -68,6 +70,7 @@ class LeakyBucket {
 export class AllocationWatch {
   readonly #onBusy: (part: BusyPart) => void;
   readonly #young = new LeakyBucket(YOUNG);
+  readonly #tight = new LeakyBucket(TIGHT);
   readonly #retained = new LeakyBucket(RETAINED);
   /**
    * The most that was held since the last full collection. Only growth beyond this peak counts as retained, because a
@@ -77,7 +80,7 @@ export class AllocationWatch {
   /** The number of readings that may still lower the peak. */
   #loweringReadings = 1;
   #loopTimes: LoopTimes | null = null;
-  readonly #reportedMs = { collector: Number.NEGATIVE_INFINITY, compiler: Number.NEGATIVE_INFINITY };
+  readonly #reportedMs = { collector: -Infinity, compiler: -Infinity, marker: -Infinity };
   #sampledMs = Number.NEGATIVE_INFINITY;
 
   constructor(onBusy: (part: BusyPart) => void) {
@@ -117,6 +120,7 @@ export class AllocationWatch {
     this.#peakBytes = this.#loweringReadings-- > 0 ? held : Math.max(this.#peakBytes, held);
     const overflows = [this.#young.add(youngBytes, nowMs), this.#retained.add(grownBytes, nowMs)];
     if (overflows.includes(true)) this.#report('collector', nowMs);
+    if (this.#tight.add(youngBytes, nowMs)) this.#report('marker', nowMs);
   }
 
   /** Called from within long commands and replays, during which no collection is observed. */

@@ -17,18 +17,18 @@ interface ModeFlag {
 }
 
 /**
- * V8 reads these flags at each decision, so a change takes effect at once. The values for `busy` are its defaults.
- * --optimize-for-size would also shrink the heap, but each of its collections discards about 100 optimized functions.
+ * V8 grows the young generation by the bytes that have survived, however slowly, and every log entry survives. The value for `busy`
+ * is V8's default. --optimize-for-size would also shrink the heap, but each of its collections discards about 100 optimized functions.
  */
-function collectorFlags(nodeMajor: number): readonly ModeFlag[] {
-  // Marking starts after this percentage of the growth that --heap-growing-percent allows. Node.js 24 leaves buffers out
-  // of that growth, and a follower drops twice as many bytes of buffers as of objects.
-  const percent = nodeMajor < 24 ? 10 : 3;
-  return [
-    { quiet: `--incremental-marking-soft-trigger=${percent}`, busy: '--incremental-marking-soft-trigger=0' },
-    // V8 grows the young generation by the bytes that have survived, however slowly, and every log entry survives.
-    { quiet: '--semi-space-growth-factor=1', busy: '--semi-space-growth-factor=2' },
-  ];
+const YOUNG_FLAG: ModeFlag = { quiet: '--semi-space-growth-factor=1', busy: '--semi-space-growth-factor=2' };
+
+/**
+ * The percentages of the growth that --heap-growing-percent allows, after which marking starts. A full collection slows requests for
+ * about 60 ms, so one every 7 s would set a leader's p99: a thread that allocates faster gets more slack. Node.js 24 leaves buffers
+ * out of the growth, and a follower drops twice as many bytes of buffers as of objects.
+ */
+function markingPercents(nodeMajor: number): { readonly quiet: number; readonly busy: number } {
+  return nodeMajor < 24 ? { quiet: 10, busy: 33 } : { quiet: 4, busy: 16 };
 }
 
 /**
@@ -49,8 +49,11 @@ export interface GcModesOptions {
   readonly nodeVersion?: string;
 }
 
-/** The part of V8 that a busy replica needs tuned. A lone client keeps a thread working, but allocates little. */
-export type BusyPart = 'collector' | 'compiler';
+/**
+ * The part of V8 that a busy replica needs tuned. A lone client needs only the compiler, since it allocates little. The leader of a
+ * small application needs a later start of the marker, and a saturated replica the whole collector at V8's defaults.
+ */
+export type BusyPart = 'collector' | 'compiler' | 'marker';
 
 /**
  * Tunes V8 for throughput while any replica is busy, and for little memory and compiling otherwise. V8's flags apply to
@@ -95,20 +98,20 @@ export class GcModes {
     // Without a spare core, a scavenge would wait for helper threads that compete with the other replicas.
     if (cores <= replicas) this.#set('--no-parallel-scavenge');
     this.#isStarted = true;
-    for (const part of ['collector', 'compiler'] as const) this.#enter(part, this.#busy.has(part) ? 'busy' : 'quiet');
+    for (const part of ['collector', 'compiler'] as const) this.#setFlagsOf(part);
   }
 
   /** A thread that keeps the collector busy also needs the compiler. */
   onBusy(part: BusyPart = 'collector'): void {
     if (!this.#isStarted) return;
     const cancelQuiet = this.#busy.get(part);
-    if (cancelQuiet === undefined) this.#enter(part, 'busy');
-    else cancelQuiet();
+    cancelQuiet?.();
     const quiet = (): void => {
       this.#busy.delete(part);
-      this.#enter(part, 'quiet');
+      this.#setFlagsOf(part);
     };
     this.#busy.set(part, this.#options.scheduler.after(QUIET_MS, quiet));
+    if (cancelQuiet === undefined) this.#setFlagsOf(part);
     if (part === 'collector') this.onBusy('compiler');
   }
 
@@ -116,9 +119,17 @@ export class GcModes {
     return Number.parseInt(this.#options.nodeVersion, 10);
   }
 
-  #enter(part: BusyPart, mode: 'busy' | 'quiet'): void {
-    const compilerFlags = this.#nodeMajor === 20 ? NODE_20_FLAGS : [];
-    for (const flags of part === 'collector' ? collectorFlags(this.#nodeMajor) : compilerFlags) this.#set(flags[mode]);
+  /** V8 reads these flags at each decision, so a change takes effect at once. */
+  #setFlagsOf(part: BusyPart): void {
+    const modeOf = (each: BusyPart): keyof ModeFlag => (this.#busy.has(each) ? 'busy' : 'quiet');
+    if (part === 'compiler') {
+      if (this.#nodeMajor === 20) for (const flag of NODE_20_FLAGS) this.#set(flag[modeOf(part)]);
+      return;
+    }
+    // With 0, V8's default, the heap grows by all of --heap-growing-percent.
+    const percent = this.#busy.has('collector') ? 0 : markingPercents(this.#nodeMajor)[modeOf('marker')];
+    this.#set(`--incremental-marking-soft-trigger=${percent}`);
+    if (part === 'collector') this.#set(YOUNG_FLAG[modeOf(part)]);
   }
 
   #set(flag: string): void {

@@ -5,7 +5,7 @@ import { AllocationWatch } from '../../../src/host/allocation-watch.js';
 import { GcModes, QUIET_MS, type GcModesOptions } from '../../../src/host/gc-modes.js';
 
 const MIB = 1024 * 1024;
-const QUIET = ['--incremental-marking-soft-trigger=3', '--semi-space-growth-factor=1'];
+const QUIET = ['--incremental-marking-soft-trigger=4', '--semi-space-growth-factor=1'];
 const BUSY = ['--incremental-marking-soft-trigger=0', '--semi-space-growth-factor=2'];
 
 /** The modes in virtual time. */
@@ -62,6 +62,23 @@ t.test('the flags are set again for the current mode, since the start of a threa
   t.strictSame(applied(), ['--heap-growing-percent=300', ...QUIET]);
 });
 
+t.test("a small application's leader gets more slack than its followers, and no larger young generation", async (t) => {
+  const flags: string[] = [];
+  const { modes, pass } = stage({ setFlag: (flag) => flags.push(flag) });
+  const flagsAt = (mibPerSecond: number): string[] => {
+    const watch = new AllocationWatch((part) => modes.onBusy(part));
+    for (let nowMs = 0; nowMs < 10_000; nowMs += 100) watch.onCollected((mibPerSecond * MIB) / 10, 0, nowMs);
+    return flags.splice(0);
+  };
+  modes.apply(1, 2);
+  flags.length = 0;
+  t.strictSame(flagsAt(13), []);
+  t.strictSame(flagsAt(45), ['--incremental-marking-soft-trigger=16']);
+  t.strictSame(flagsAt(500), BUSY);
+  pass(QUIET_MS);
+  t.strictSame(new Set(flags.slice(-2)), new Set(QUIET));
+});
+
 t.test("the user's flags are left alone, in any spelling", async (t) => {
   const flags: string[] = [];
   const given = ['--heap_growing_percent=50', '--incremental-marking-soft-trigger=5', '--parallel-scavenge'];
@@ -112,7 +129,7 @@ t.test('a thread that works but allocates little gets the compiler, and keeps it
 function reportsOf(youngMiBPerSecond: number, retainedMiBAt: (seconds: number) => number): number[] {
   const reports: number[] = [];
   let nowMs = 0;
-  const watch = new AllocationWatch(() => reports.push(nowMs));
+  const watch = new AllocationWatch((part) => part === 'collector' && reports.push(nowMs));
   for (; nowMs < 10_000; nowMs += 100) {
     if (nowMs % 3000 === 0) watch.onFullCollection();
     watch.onCollected((youngMiBPerSecond * MIB) / 10, retainedMiBAt(nowMs / 1000) * MIB, nowMs);
