@@ -14,7 +14,7 @@ mkdir -p "$4/src/cli" "$4/src/host" && echo "export const prepare = () => {};" >
 `;
 const ESBUILD = `#!/bin/sh
 [ "$1" = src/host/replica-thread.js ] || exit 1
-for option; do case "$option" in --metafile=*) echo '{"inputs":{}}' > "\${option#*=}";; esac; done
+for option; do case "$option" in --metafile=*) echo '{"inputs":{}}' > "\${option#*=}";; --outfile=*) : > "\${option#*=}";; esac; done
 `;
 /** As much of protobufjs as describes no message. */
 const PROTOBUFJS = `

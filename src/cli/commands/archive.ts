@@ -1,19 +1,23 @@
 import { randomBytes } from 'node:crypto';
+import { existsSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import { Command, Option } from 'commander';
 import { Archiver } from '../../archive/archiver.js';
 import { isUsable, recordsOf, type Chain } from '../../archive/contents.js';
 import { replayChains } from '../../archive/replay.js';
 import { surveyArchive } from '../../archive/survey.js';
+import type { ArchiveTarget } from '../../archive/target.js';
 import { systemClock } from '../../base/clock.js';
 import { isKvorumError, KvorumError } from '../../base/errors/error.js';
 import { systemScheduler } from '../../base/scheduler.js';
+import { IDENTITY_FILE } from '../../storage/identity.js';
 import { printJson } from '../output/json.js';
 import { visible } from '../output/visible.js';
 import { duration } from '../times.js';
 import { withArchive, withStores } from '../transfer/archive/archived-backup.js';
 import { clusterSource } from '../transfer/archive/cluster-source.js';
 import { overviewOf, overviewText, type Overview } from '../transfer/archive/overview.js';
-import { checkWritable, openTarget } from '../transfer/archive/targets.js';
+import { isArchiveAddress, openTarget } from '../transfer/archive/targets.js';
 import { Progress } from '../transfer/progress.js';
 import { clientCommand, clientOf, wantsJson } from './client-command.js';
 
@@ -54,6 +58,16 @@ function runCommand(): Command {
     .addOption(durationOption('--copy-every <time>', 'the time between copies of a leaderless keyspace', '1h'))
     .addHelpText('after', examples('archive run s3://bucket/shop --keep 30d', 'archive run /mnt/archive/shop'))
     .action(run);
+}
+
+/** Throws `file_unusable` for a directory that an archiver must not begin to fill. */
+function checkWritable({ address }: ArchiveTarget): void {
+  if (isArchiveAddress(address)) return;
+  if (existsSync(join(address, IDENTITY_FILE)))
+    throw new KvorumError('file_unusable', `${address} is the data directory of a replica, and cannot hold an archive`);
+  // A missing parent is more often a typo or a missing mount than a wish.
+  if (!existsSync(dirname(address)))
+    throw new KvorumError('file_unusable', `${dirname(address)} does not exist: create or mount it first`);
 }
 
 async function run(address: string, { copyEvery, keep }: RunFlags, command: Command): Promise<void> {

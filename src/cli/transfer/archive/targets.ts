@@ -1,8 +1,5 @@
-import { existsSync } from 'node:fs';
-import { dirname, join } from 'node:path';
 import type { ArchiveTarget } from '../../../archive/target.js';
 import { KvorumError } from '../../../base/errors/error.js';
-import { IDENTITY_FILE } from '../../../storage/identity.js';
 import { DirectoryTarget } from './directory-target.js';
 import { S3Target } from './s3-target.js';
 
@@ -23,14 +20,4 @@ export async function openTarget(address: string): Promise<ArchiveTarget> {
     throw new KvorumError('usage', `An archive is a directory or s3://bucket/prefix, but the address ${given}`);
   }
   return new DirectoryTarget(address);
-}
-
-/** Throws `file_unusable` for a directory that an archiver must not begin to fill. */
-export function checkWritable({ address }: ArchiveTarget): void {
-  if (isArchiveAddress(address)) return;
-  if (existsSync(join(address, IDENTITY_FILE)))
-    throw new KvorumError('file_unusable', `${address} is the data directory of a replica, and cannot hold an archive`);
-  // A missing parent is more often a typo or a missing mount than a wish.
-  if (!existsSync(dirname(address)))
-    throw new KvorumError('file_unusable', `${dirname(address)} does not exist: create or mount it first`);
 }
