@@ -161,7 +161,7 @@ t.test('a thread is busy while it allocates or retains fast, and says so once a 
   );
   t.strictSame(
     reportsOf(0, (seconds) => 80 + 40 * (seconds % 3)),
-    eachSecondFrom(1400).slice(0, -1),
+    eachSecondFrom(1500).slice(0, -1),
     'a follower, which retains buffers',
   );
   t.strictSame(
