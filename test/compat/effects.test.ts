@@ -14,7 +14,18 @@ async function load(folder: string): Promise<Build> {
   return Object.assign({}, ...modules) as Build;
 }
 
-const RELEASED = await load(requireReleased('c9509517'));
+const FOLDER = requireReleased('c9509517');
+const RELEASED = await load(FOLDER);
+
+// A flush of 0.4 did not list the expired keys that awaited their removal, so watches missed their end. The reference gets that one
+// correction, in the scan without a size bound that lists a flush's keys, so that all changes can be compared exactly.
+const { KvState } = (await import(join(FOLDER, 'dist/src/kv/state.js'))) as {
+  KvState: { prototype: Record<'scan' | 'scanAt', (options: { maxBytes: number }, ...rest: unknown[]) => unknown> };
+};
+const { scan } = KvState.prototype;
+KvState.prototype.scan = function (options, ...rest) {
+  return options.maxBytes === Infinity ? this.scanAt(options, [], 0) : scan.call(this, options, ...rest);
+};
 
 t.test(
   'the entries of either leader give the same states, revisions, changes and events in the other build',
