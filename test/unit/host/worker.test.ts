@@ -15,7 +15,7 @@ interface Running {
   readonly stop: () => void;
   /** Resolves when the thread has answered. */
   readonly ping: () => Promise<unknown>;
-  /** Resolves when the thread next reports a heavy load. */
+  /** Resolves when the thread next reports a heavy load. A light load, which tunes only the marker, may be reported before. */
   readonly busy: () => Promise<unknown>;
   readonly redisPort: number;
   readonly logDir: string;
@@ -60,10 +60,16 @@ async function start(t: Test): Promise<Running> {
     worker.postMessage({ type: 'ping' });
     return await answered;
   };
+  const busy = (): Promise<unknown> =>
+    new Promise((resolve) => {
+      worker.on('message', (message: ReplicaToHost) => {
+        if (message.type === 'busy' && message.part !== 'marker') resolve(message);
+      });
+    });
   return {
     stop,
     ping,
-    busy: () => of('busy'),
+    busy,
     compiled,
     threadStarted: () => of('threadStarted'),
     redisPort: Number(endpoints.redis?.split(':')[1]),
