@@ -1,3 +1,4 @@
+import { recordsOf } from '../../../../archive/contents.js';
 import { restorableSpans } from '../../../../archive/coverage.js';
 import { CLAIM_MS } from '../../../../archive/source.js';
 import { createPrng } from '../../../../base/prng.js';
@@ -76,8 +77,12 @@ export class Archiving {
     for (const untilMs = cluster.nowMs + CATCH_UP_MS; cluster.nowMs < untilMs;) {
       await this.#parts.run(cluster.nowMs + STEP_MS, () => false);
       const contents = await contentsOf(this.#archivers.bucket.versions.at(-1)?.objects ?? new Map()).catch(() => null);
-      last = contents === null ? undefined : restorableSpans(contents).at(-1);
-      if (last !== undefined && last[1] >= presentMs) return [last[1], last];
+      const spans = contents === null ? [] : restorableSpans(contents);
+      last = spans.at(-1);
+      // In a renewal, the new chain may be stored before the old chain's last read. That read closes the hole between them.
+      const chains = contents === null ? [] : recordsOf(contents, 'chain');
+      const isHoleUnread = chains.some(({ end, toMs }) => end === null && toMs === spans.at(-2)?.[1]);
+      if (last !== undefined && last[1] >= presentMs && !isHoleUnread) return [last[1], last];
     }
     throw new Violation('archive-catches-up', `${CATCH_UP_MS} ms after ${presentMs}, the archive ends at ${last?.[1]}`);
   }
