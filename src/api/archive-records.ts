@@ -71,12 +71,16 @@ function recordAfter(all: readonly ArchiveRecord[], report: Report, nowMs: numbe
   };
 }
 
+function granted({ reports, restorableToMs }: ArchiveRecord): Verdict {
+  return { kind: 'granted', reports, ...(restorableToMs !== null && { written: true }) };
+}
+
 /** Never `foreign`: the archiver may have reported to other replicas meanwhile. */
 function reportInMemory(router: Router, report: Report): Verdict {
   const record = recordAfter(archivesOf(router), report, Math.floor(router.nowMs()));
   if (record === null) return { kind: 'standby' };
   IN_MEMORY.set(router, (IN_MEMORY.get(router) ?? new Map<string, ArchiveRecord>()).set(report.target, record));
-  return { kind: 'granted', reports: record.reports };
+  return granted(record);
 }
 
 async function isApplied(system: Keyspace, operation: Operation): Promise<boolean> {
@@ -100,7 +104,7 @@ export async function reportArchive(router: Router, report: Report): Promise<Ver
     const condition =
       revision === undefined ? ({ kind: 'absent' } as const) : ({ kind: 'revision', revision } as const);
     if (await isApplied(system, { op: 'put', key, value: Buffer.from(JSON.stringify(record)), condition }))
-      return { kind: 'granted', reports: record.reports };
+      return granted(record);
   }
   throw new KvorumError('busy', 'Several archivers report on this archive at once');
 }

@@ -45,7 +45,7 @@ function detailOf({ is_running: isRunning, restorable_to_ms: toMs, target, troub
   const word = /^[\w/:.@-]+$/.test(target) ? target : '<target>';
   const advice = isRunning
     ? `Its archiver runs, ${trouble === null ? 'and reports no error: it is still taking snapshots, or cannot keep up' : 'and goes on once its error is mended'}`
-    : `No archiver reports: start \`kvorum archive run ${word}\`, or if the archive is gone for good, run \`kvorum archive forget ${word}\``;
+    : `No archiver writes it: start \`kvorum archive run ${word}\`, or if the archive is gone for good, run \`kvorum archive forget ${word}\``;
   return visible(`${target} ${state}. ${advice}${trouble === null ? '' : `. The archiver's last error: ${trouble}`}`);
 }
 

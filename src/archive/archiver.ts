@@ -57,6 +57,7 @@ export class Archiver {
   readonly #tuning: Tuning;
   #tenure: Tenure;
   #isStopped = false;
+  #hasSaidEmpty = false;
 
   constructor(options: ArchiverOptions) {
     this.#options = options;
@@ -117,9 +118,29 @@ export class Archiver {
     }
     // The previous archiver may have written until the claim was granted.
     const { catalog, opened } = await open();
-    const reports = this.#checked(await ask(opened));
-    if (reports === null) throw ENDED;
-    return { writer, reports, catalog, opened };
+    const verdict = this.#checked(await ask(opened));
+    if (verdict === null) throw ENDED;
+    if (opened.lastSequence === 0 && verdict.written === true) {
+      await this.#awaitMount(tenure, writer);
+      throw ENDED;
+    }
+    this.#hasSaidEmpty = false;
+    return { writer, reports: verdict.reports, catalog, opened };
+  }
+
+  /**
+   * Pauses because a target that has held an archive is empty, as when its mount is missing. A new archive there would hide
+   * the real one once the mount returns. The claim is given up, since a standby's host may have the mount.
+   */
+  async #awaitMount(tenure: Tenure, writer: string): Promise<void> {
+    const { onNotice, target } = this.#options;
+    const trouble = `${target.address} is empty, but has held an archive of this cluster. Mount it, or to begin a new archive there, run: kvorum archive forget ${target.address}`;
+    if (!this.#hasSaidEmpty) onNotice(trouble);
+    this.#hasSaidEmpty = true;
+    await tenure.persist('the report to the cluster', () =>
+      this.#report({ writer, reports: 0, trouble, isLast: true }),
+    );
+    await tenure.sleep(this.#tuning.reportMs);
   }
 
   #report(report: Pick<Report, 'reports' | 'writer'> & Partial<Report>): Promise<Verdict> {
@@ -127,9 +148,9 @@ export class Archiver {
     return source.report({ target: target.address, restorableToMs: null, trouble: null, isLast: false, ...report });
   }
 
-  /** The count of a granted report; null for a standby. */
-  #checked(verdict: Verdict): number | null {
-    if (verdict.kind !== 'foreign') return verdict.kind === 'granted' ? verdict.reports : null;
+  /** Returns null for a standby. */
+  #checked(verdict: Verdict): Extract<Verdict, { kind: 'granted' }> | null {
+    if (verdict.kind !== 'foreign') return verdict.kind === 'granted' ? verdict : null;
     const detail = `${this.#options.target.address} is the archive of a clone of this cluster, or of this cluster before its data directories were put back`;
     throw new KvorumError('archive_of_other_cluster', detail);
   }

@@ -94,8 +94,11 @@ export interface Report {
 }
 
 export type Verdict =
-  /** `reports` counts the granted reports for this target, and is above that of the report. */
-  | { readonly kind: 'granted'; readonly reports: number }
+  /**
+   * `reports` counts the granted reports for this target, and is above that of the report. `written` is set once any archiver
+   * has reported a restorable time for this target.
+   */
+  | { readonly kind: 'granted'; readonly reports: number; readonly written?: true }
   /** Another archiver has reported within CLAIM_MS. */
   | { readonly kind: 'standby' }
   /** The cluster's count is below that of the report: the target was written for a copy of this cluster. */

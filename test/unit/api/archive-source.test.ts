@@ -189,18 +189,18 @@ t.test('one archiver has the claim to a target, and the records are bounded', as
   const [one, other] = [cluster.node('n1').router, cluster.node('n2').router];
   const report = (change: Partial<Report>, router = one): Promise<unknown> =>
     localSource(router).report({ ...REPORT, ...change });
-  t.strictSame(await report({ reports: 7, restorableToMs: 5 }), { kind: 'granted', reports: 8 });
-  t.strictSame(await report({ reports: 8, trouble: 'full' }), { kind: 'granted', reports: 9 });
+  t.strictSame(await report({ reports: 7, restorableToMs: 5 }), { kind: 'granted', reports: 8, written: true });
+  t.strictSame(await report({ reports: 8, trouble: 'full' }), { kind: 'granted', reports: 9, written: true });
   const before = archivesOf(one);
   t.hasStrict(before[0], { restorableToMs: 5, trouble: 'full' });
   t.strictSame(await report({ writer: 'b' }, other), { kind: 'standby' });
   t.strictSame(await report({ reports: 10 }, other), { kind: 'foreign' });
   t.strictSame(archivesOf(other), before);
   await cluster.sleep(CLAIM_MS);
-  t.strictSame(await report({ writer: 'b', isLast: true }, other), { kind: 'granted', reports: 10 });
+  t.strictSame(await report({ writer: 'b', isLast: true }, other), { kind: 'granted', reports: 10, written: true });
   const racing = await Promise.all([report({ writer: 'c' }), report({ writer: 'd' }, other)]);
   t.strictSame(racing.map((verdict) => JSON.stringify(verdict)).sort(), [
-    '{"kind":"granted","reports":11}',
+    '{"kind":"granted","reports":11,"written":true}',
     '{"kind":"standby"}',
   ]);
   for (let at = 1; at < ARCHIVES_MAX; at++) await report({ target: `/t${at}` });

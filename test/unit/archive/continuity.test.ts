@@ -2,6 +2,7 @@
 import { Buffer } from 'node:buffer';
 import { randomBytes } from 'node:crypto';
 import t, { type Test } from 'tap';
+import { archivesOf, forgetArchive } from '../../../src/api/archive-records.js';
 import { localSource } from '../../../src/api/archive-source.js';
 import { submitted } from '../../../src/api/resp/keyspace-promises.js';
 import { Archiver } from '../../../src/archive/archiver.js';
@@ -35,6 +36,8 @@ class Archived {
   #writers = 0;
   /** The partition whose snapshots fail. */
   failing = '';
+  /** Makes the cluster answer as if nothing had been archived, like a restarted one without a system group. */
+  hasLostRecord = false;
   stop = (): Promise<void> => Promise.resolve();
 
   constructor(cluster: VirtualCluster) {
@@ -81,7 +84,12 @@ class Archived {
       source: {
         catalog: () => this.#ask((source) => source.catalog()),
         libraries: () => this.#ask((source) => source.libraries()),
-        report: (report) => this.#ask((source) => source.report(report)),
+        report: async (report) => {
+          const verdict = await this.#ask((source) => source.report(report));
+          return this.hasLostRecord && verdict.kind === 'granted'
+            ? { kind: 'granted', reports: verdict.reports }
+            : verdict;
+        },
         openSnapshot: (name, prefersOrigin) =>
           name === this.failing
             ? Promise.reject(new KvorumError('busy'))
@@ -338,6 +346,41 @@ t.test('a drop during a long outage of the archiver says that writes are missing
   t.matchStrict(deletionsOf(await archived.caughtUp())[0]?.detail, /^up to 7\d s later/);
 });
 
+t.test(
+  'an archiver that starts on an empty mount point waits, and continues a short archive that returns',
+  async (t) => {
+    const archived = await Archived.start(t);
+    await archived.put('default');
+    const pastMs = await archived.between();
+    await archived.caughtUp();
+    await archived.stop();
+    const mounted = new Map(archived.objects);
+    archived.objects.clear();
+    void archived.run();
+    await archived.put('default');
+    await archived.cluster.sleep(20_000);
+    t.equal(archived.objects.size, 0);
+    t.equal(archived.notices.filter((text) => text.includes('is empty')).length, 1);
+    t.hasStrict(archivesOf(archived.router), [{ writer: null, trouble: archived.notices.at(-1) }]);
+    for (const [name, object] of mounted) archived.objects.set(name, object);
+    const contents = await archived.caughtUp();
+    t.strictSame(await archived.keysAt(contents, pastMs), new Set(['key-0-']));
+    t.strictSame(await archived.keysAt(contents, Infinity), new Set(['key-0-', 'key-1-']));
+  },
+);
+
+t.test('an archiver begins anew on an emptied target once the cluster has forgotten the archive', async (t) => {
+  const archived = await Archived.start(t);
+  await archived.put('default');
+  await archived.stop();
+  archived.objects.clear();
+  void archived.run();
+  await archived.cluster.sleep(1000);
+  t.equal(archived.objects.size, 0);
+  t.equal(await forgetArchive(archived.router, archivesOf(archived.router)[0]!.target), true);
+  t.strictSame(await archived.keysAt(await archived.caughtUp(), Infinity), new Set(['key-0-']));
+});
+
 t.test('an archiver that began on an empty mount point continues the archive that returns', async (t) => {
   const archived = await Archived.start(t);
   await archived.put('default');
@@ -346,6 +389,7 @@ t.test('an archiver that began on an empty mount point continues the archive tha
   await archived.stop();
   const mounted = new Map(archived.objects);
   archived.objects.clear();
+  archived.hasLostRecord = true;
   void archived.run();
   await archived.caughtUp();
   archived.objects.clear();

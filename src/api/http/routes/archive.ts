@@ -167,6 +167,7 @@ export const ARCHIVE_ROUTES: readonly RouteSpec[] = [
       200: part.json('The verdict', {
         kind: part.oneOf('granted', 'standby', 'foreign'),
         reports: part.maybe(part.COUNT),
+        written: part.maybe(part.FLAG),
       }),
     }),
     handle: (exchange, { restorableToMs = null, trouble = null, ...report }) =>
