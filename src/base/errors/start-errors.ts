@@ -113,7 +113,7 @@ export const START_ERRORS = {
     help: 'json() reads values that put() stored from an object or an array; value and valueBytes read any value.',
   },
   history_invalid: {
-    title: 'The history cannot be read',
+    title: 'The recording cannot be read',
     http: 400,
     resp: 'ERR',
     exit: 2,
