@@ -10,6 +10,8 @@ const SYNC_MS = 1000;
 interface Container {
   running: Running | null;
   isStopping: boolean;
+  /** The readiness probes that have failed in a row. */
+  failures: number;
 }
 
 /** Runs the pods of the API server as local processes: binds, starts, probes, restarts and terminates them. */
@@ -64,7 +66,7 @@ export class Kubelet {
     // Only a bound pod has a grace period.
     if (spec.nodeName === undefined)
       await this.#api('POST', `${path}/binding`, { metadata: { name }, target: { name: 'local' } });
-    const container = this.#containers.get(uid) ?? { running: null, isStopping: false };
+    const container = this.#containers.get(uid) ?? { running: null, isStopping: false, failures: 0 };
     this.#containers.set(uid, container);
     const child = container.running?.child;
     const runs = child?.exitCode === null && child.signalCode === null;
@@ -78,7 +80,10 @@ export class Kubelet {
     }
     if (this.broken.has(name)) child?.kill('SIGKILL');
     else if (!runs) container.running = this.#pods.start(name, spec);
-    const passes = runs && (await this.#probe(pod));
+    container.failures = runs && (await this.#probe(pod)) ? 0 : container.failures + 1;
+    // As in Kubernetes, a running container stays ready until `failureThreshold`. One probe may meet a change of leader.
+    const failuresMax = runs && isReady(pod) ? spec.containers[0].readinessProbe.failureThreshold : 1;
+    const passes = container.failures < failuresMax;
     if (passes === isReady(pod) && status.phase === 'Running') return;
     // The early date spares the test `minReadySeconds`.
     const conditions = [
