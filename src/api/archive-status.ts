@@ -46,7 +46,9 @@ function detailOf({ is_running: isRunning, restorable_to_ms: toMs, target, troub
   const advice = isRunning
     ? `Its archiver runs, ${trouble === null ? 'and reports no error: it is still taking snapshots, or cannot keep up' : 'and goes on once its error is mended'}`
     : `No archiver writes it: start \`kvorum archive run ${word}\`, or if the archive is gone for good, run \`kvorum archive forget ${word}\``;
-  return visible(`${target} ${state}. ${advice}${trouble === null ? '' : `. The archiver's last error: ${trouble}`}`);
+  // The error comes first, since it may name a safer remedy, such as a missing mount.
+  const error = trouble === null ? '' : `The archiver's last error: ${trouble}. `;
+  return visible(`${target} ${state}. ${error}${advice}`);
 }
 
 export function archiveWarnings(router: Router): readonly Warning[] {

@@ -134,7 +134,7 @@ export class Archiver {
    */
   async #awaitMount(tenure: Tenure, writer: string): Promise<void> {
     const { onNotice, target } = this.#options;
-    const trouble = `${target.address} is empty, but has held an archive of this cluster. Mount it, or to begin a new archive there, run: kvorum archive forget ${target.address}`;
+    const trouble = `${target.address} is empty, but has held an archive of this cluster. The archiver waits for its mount. Only if that archive is lost for good, let a new one begin with kvorum archive forget`;
     if (!this.#hasSaidEmpty) onNotice(trouble);
     this.#hasSaidEmpty = true;
     await tenure.persist('the report to the cluster', () =>
