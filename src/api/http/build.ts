@@ -4,6 +4,7 @@ import { fastify, type FastifyInstance } from 'fastify';
 import { isKvorumError, KvorumError, toKvorumError } from '../../base/errors/error.js';
 import { isError } from '../../base/errors/is-error.js';
 import { PAGE_HEADERS } from '../page.js';
+import { whenKeyspaceIsSettled } from '../unknown-keyspace.js';
 import { identify } from './middleware/authorize.js';
 import { isRefused } from './middleware/closing.js';
 import { isGzip, wantsGzip } from './format/coding.js';
@@ -201,7 +202,10 @@ function register(
       }
       const exchange = new Exchange(context, request, reply, operation);
       if (refusedContent(exchange)) return;
-      exchange.run(() => spec.handle(exchange));
+      const handle = (): void => exchange.run(() => spec.handle(exchange));
+      if (prefix === '') return handle();
+      const fail = (error: KvorumError): void => exchange.fail(error);
+      exchange.run(() => whenKeyspaceIsSettled(context.router, exchange.parameter('keyspace') ?? '', handle, fail));
     },
   });
 }

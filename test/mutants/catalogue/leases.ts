@@ -131,4 +131,11 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     by: ['copy-converges'],
     edits: [edit('replica/streams/watch/hub', '!rewritten.has(key)', 'key === page.keys[0]')],
   },
+  {
+    name: 'stale-replica-denies-keyspace',
+    title: 'a replica that has missed the creation of a keyspace answers unknown_keyspace, which ends its leases',
+    rule: 'none',
+    test: 'test/unit/host/runtime-keyspaces.test.ts',
+    edits: [edit('api/unknown-keyspace', 'system === undefined || isKnown()', 'true')],
+  },
 ];

@@ -122,3 +122,32 @@ t.test('a keyspace that is dropped is gone from every disk, also where the repli
   );
   t.equal(node.router.keyspace('likes'), undefined);
 });
+
+t.test('a replica that has missed the creation of a keyspace does not deny that it exists', async (t) => {
+  const topology = await topologyIn(testDirectory(t));
+  await using cluster = await createCluster({ topology });
+  await untilReady(cluster.nodes);
+  const [first, second, third] = cluster.nodes as [ReplicaNode, ReplicaNode, ReplicaNode];
+  await third.close();
+  await retryUntil('the creation', () => clientOf(first, 'default').createKeyspace('orders'));
+  await retryUntil('a write', () => clientOf(first, 'orders').put('k', 'v'));
+  await Promise.all([first.close(), second.close()]);
+  const start = async ({ id }: ReplicaNode): Promise<ReplicaNode> => {
+    const options = { topology, replica: id, incarnation: Date.now(), logger: silentLogger, clock: THREAD_CLOCK };
+    const node = await startNode(options);
+    t.teardown(() => node.close());
+    return node;
+  };
+  const stale = await start(third);
+  const get = (keyspace: string) => fetch(`${stale.endpoints.http}/keyspaces/${keyspace}/kv/k`);
+  const alone = await get('orders');
+  t.equal(alone.status, 503);
+  t.hasStrict(await alone.json(), {
+    code: 'no_leader',
+    detail: 'This replica knows no keyspace "orders", and reaches no quorum of the system group to confirm that',
+  });
+
+  await start(first);
+  t.equal((await clientOf(stale, 'orders').get('k'))?.value, 'v', 'a client retries until the replica has caught up');
+  await t.rejects(clientOf(stale, 'absent').get('k'), { code: exactly('unknown_keyspace') });
+});

@@ -1,3 +1,4 @@
+import { whenKeyspaceIsSettled } from '../../../../api/unknown-keyspace.js';
 import type { ReplicaId, Revision } from '../../../../base/brand.js';
 import type { Dot } from '../../../../base/dot.js';
 import { KvorumError, toKvorumError } from '../../../../base/errors/error.js';
@@ -61,6 +62,12 @@ export class ApiFrontend {
   }
 
   serve(request: MixedRequest, token: string | null, reply: (answer: Done | Failed) => void): void {
+    const { keyspace, served } = this.#options;
+    const fail = (error: KvorumError): void => reply({ type: 'failed', error });
+    whenKeyspaceIsSettled(served.router, keyspace, () => this.#serve(request, token, reply), fail);
+  }
+
+  #serve(request: MixedRequest, token: string | null, reply: (answer: Done | Failed) => void): void {
     const fail = (error: unknown): void => reply({ type: 'failed', error: toKvorumError(error) });
     const keyspace = this.#options.served.keyspace(this.#options.keyspace);
     const { history } = this;
@@ -78,25 +85,34 @@ export class ApiFrontend {
   }
 
   /** Opens a watch and returns a function that closes it. */
-  watch(
+  watch(request: WatchRequest, send: (message: WatchMessage) => void): () => void {
+    const { keyspace, served } = this.#options;
+    const closing = new AbortController();
+    const open = (): void => this.#watch(request, send, closing.signal);
+    whenKeyspaceIsSettled(served.router, keyspace, open, (error) => send({ type: 'failed', error }));
+    return () => closing.abort();
+  }
+
+  #watch(
     { filter, lastId, partition, partitions, state }: WatchRequest,
     send: (message: WatchMessage) => void,
-  ): () => void {
+    closing: AbortSignal,
+  ): void {
+    if (closing.aborted) return;
     const fail = (error: KvorumError): void => send({ type: 'failed', error });
     const { replicas, served } = this.#options;
     const { scheduler } = served;
     const keyspace = served.keyspace(this.#options.keyspace);
     const { history } = this;
-    const closing = new AbortController();
     const onOpened = (watch: KeyspaceWatch): void => {
-      if (closing.signal.aborted || history === null) return;
+      if (closing.aborted || history === null) return;
       send({ type: 'opened', history, partitions: keyspace?.partitions?.groups.length ?? 1 });
       watch.start(sinkOf(send));
-      closing.signal.addEventListener(
+      closing.addEventListener(
         'abort',
         scheduler.every(PROGRESS_MS, () => watch.progress()),
       );
-      closing.signal.addEventListener('abort', () => watch.close());
+      closing.addEventListener('abort', () => watch.close());
     };
     if (keyspace === undefined) fail(new KvorumError('unknown_keyspace'));
     else {
@@ -104,7 +120,6 @@ export class ApiFrontend {
       const options = { keyspace, filter, partition, partitions, state, after: lastId ?? undefined, scheduler };
       openWatch(options, { onOpened, onElsewhere, onError: fail });
     }
-    return () => closing.abort();
   }
 }
 
