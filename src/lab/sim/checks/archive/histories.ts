@@ -24,8 +24,10 @@ interface Step {
   readonly appliedMs: number;
   /** The leader's timestamp; 0 if it has none. */
   readonly stampMs: number;
-  /** The latest cluster time that any replica had shown by then. No client had an acknowledgement before. */
+  /** The latest cluster time that any replica had shown by then, or the timestamp if that has run on. No client had an acknowledgement before. */
   readonly latestMs: number;
+  /** False for the entries without a timestamp before a group's first write. They change no key, and belong to the empty state. */
+  readonly isDated: boolean;
 }
 
 function sessionKey({ session }: Pick<Command, 'session'>): string {
@@ -45,6 +47,8 @@ function generationOf(group: string): number {
 export class PartitionHistories implements Observer {
   /** The latest cluster time that any replica has shown after it had heard a peer. */
   latestMs = 0;
+  /** The most by which such a cluster time has been ahead of the true time. */
+  #aheadMs = -Infinity;
   readonly #nowMs: () => number;
   readonly #replicas: () => readonly SimProcess[];
   /** By group and index. */
@@ -67,7 +71,10 @@ export class PartitionHistories implements Observer {
     if (served === null) return;
     const shownMs = served.time.nowMs();
     // A replica that has restarted and heard no peer goes by its own clock, however wrong that is.
-    if (served.time.ahead().size > 1 || this.#replicas().length === 1) this.latestMs = Math.max(this.latestMs, shownMs);
+    if (served.time.ahead().size > 1 || this.#replicas().length === 1) {
+      this.latestMs = Math.max(this.latestMs, shownMs);
+      this.#aheadMs = Math.max(this.#aheadMs, shownMs - this.#nowMs());
+    }
     while ((this.#lows.at(-1)?.shownMs ?? -Infinity) >= shownMs) this.#lows.pop();
     this.#lows.push({ atMs: this.#nowMs(), shownMs });
   }
@@ -87,14 +94,18 @@ export class PartitionHistories implements Observer {
       const batch = kind === 'commands' ? decodeBatch(payload) : null;
       const commands = batch?.ok === true ? batch.commands : [];
       const lagMs = batch === null ? 0 : lagMsOf(lagOf(payload));
+      const stampMs = batch === null ? 0 : timeOf(payload) + lagMs;
+      // The cluster time pauses when it is corrected backwards, whereas a group's time runs on, and slews.
+      const ranOnMs = Math.min(stampMs, this.#nowMs() + this.#aheadMs);
       step = {
         index,
         revision: member.revision,
         digest: null,
         invokedMs: Math.max(-1, ...commands.map((command) => this.#invoked.get(sessionKey(command)) ?? -1)),
         appliedMs: this.#nowMs(),
-        stampMs: batch === null ? 0 : timeOf(payload) + lagMs,
-        latestMs: this.latestMs + lagMs * LAG_ERROR,
+        stampMs,
+        latestMs: Math.max(this.latestMs, ranOnMs) + lagMs * LAG_ERROR,
+        isDated: stampMs > 0 || member.revision > 0,
       };
       steps.set(index, step);
     }
@@ -149,7 +160,7 @@ export class PartitionHistories implements Observer {
     if (equal.length === 0)
       throw new Violation('restore-committed', `${group} never had the state restored at ${atMs}`);
     const needed = steps.findLast((step) => this.#isBefore(step, atMs));
-    const future = steps.find((step) => step.appliedMs > passedMs || this.#isAfter(step, atMs));
+    const future = steps.find((step) => step.isDated && (step.appliedMs > passedMs || this.#isAfter(step, atMs)));
     if (equal.some((index) => index >= (needed?.index ?? 0) && index < (future?.index ?? Infinity))) return;
     const restored = `${group} is restored at ${atMs} as after entry ${equal.join(' or ')}`;
     if (needed !== undefined && equal.every((index) => index < needed.index))
