@@ -95,9 +95,9 @@ async function librariesOf(router: Router): Promise<readonly SavedLibrary[]> {
 const LEVEL_BATCH_BYTES_MAX = 8;
 
 /** The cluster time at which a batch was logged, or one of UNTIMED. */
-function timeOfBatch(payload: Uint8Array, nowMs: number): number {
+function timeOfBatch(payload: Uint8Array): number {
   const timeMs = timeOf(payload);
-  if (timeMs > 0) return Math.min(nowMs, Math.round(timeMs + lagMsOf(lagOf(payload))));
+  if (timeMs > 0) return Math.round(timeMs + lagMsOf(lagOf(payload)));
   const batch = payload.length <= LEVEL_BATCH_BYTES_MAX ? decodeBatch(payload) : null;
   const isLevel = ({ calls, minRevision, operations }: Command): boolean =>
     operations.length === 0 && (calls ?? minRevision) === undefined;
@@ -125,14 +125,13 @@ async function readLog(router: Router, name: string, cursor: Cursor): Promise<Lo
     slice = await readSlice(router, name, cursor);
   }
   if (typeof slice === 'string') return slice;
-  const nowMs = Math.ceil(router.nowMs());
   return {
     batches: slice.entries.flatMap(({ kind, payload }) =>
-      kind === 'commands' ? { timeMs: timeOfBatch(payload, nowMs), payload } : [],
+      kind === 'commands' ? { timeMs: timeOfBatch(payload), payload } : [],
     ),
     cursor: slice.cursor,
     completeMs: slice.isLast ? completeMsOf(router, askedMs) : 0,
-    nowMs,
+    nowMs: Math.ceil(router.nowMs()),
     revision: slice.revision,
   };
 }

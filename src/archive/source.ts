@@ -17,7 +17,7 @@ export const UNTIMED = { write: 0, level: 1 } as const;
 
 /** A committed batch of commands. Other kinds of entries change no key, and are left out. */
 export interface LoggedBatch {
-  /** The leader's timestamp plus its lag, but not later than `LogPage.nowMs`. Without a timestamp, see UNTIMED. */
+  /** The leader's timestamp plus its lag, which may be later than `LogPage.nowMs`. Without a timestamp, see UNTIMED. */
   readonly timeMs: number;
   /** The entry's payload, as it is in the log. */
   readonly payload: Uint8Array;

@@ -38,15 +38,21 @@ function closed(gaps: readonly Span[], knownMs: number): readonly Span[] {
  * gets the next millisecond, so that a time lies between it and all earlier writes. The time of a write is unknown if its
  * batch has no timestamp, if the timestamp is far behind the chain, or if the replica's clock is far behind `passedMs`. A gap then lasts until the next
  * known time.
+ *
+ * A group's time never goes back, so it stays far ahead after fast clocks were corrected. The time of the read then stands in
+ * for the timestamp, but only if the previous read was recent.
  */
 export function timePage(chain: ChainTimes, page: LogPage, passedMs: number): TimedPage {
   const isClockBehind = page.nowMs < passedMs - SKEW_MS_MAX;
   const earliestMs = Math.max(UNTIMED.level, Math.max(chain.fromMs, chain.toMs) - SKEW_MS_MAX);
-  const isTrusted = (stampMs: number): boolean => stampMs > earliestMs && !isClockBehind;
+  const latestMs = page.nowMs + SKEW_MS_MAX;
+  const wasJustRead = page.nowMs - Math.max(chain.fromMs, chain.toMs) <= SKEW_MS_MAX;
+  const isTrusted = (stampMs: number): boolean =>
+    stampMs > earliestMs && (stampMs <= latestMs || wasJustRead) && !isClockBehind;
   const deletions: FoundDeletion[] = [];
   let { gaps = [], lastMs } = chain;
-  const batches = page.batches.map(({ payload, timeMs: stampMs }): LoggedBatch => {
-    const [isKnown, writtenMs] = [isTrusted(stampMs), lastMs];
+  const batches = page.batches.map(({ payload, timeMs }): LoggedBatch => {
+    const [isKnown, stampMs, writtenMs] = [isTrusted(timeMs), Math.min(timeMs, page.nowMs), lastMs];
     lastMs = Math.max(isKnown ? Math.ceil(stampMs) : 0, chain.toMs + 1, lastMs);
     if (stampMs === UNTIMED.level) return { payload, timeMs: lastMs };
     const deletion = deletionIn(payload);

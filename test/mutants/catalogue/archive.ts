@@ -121,4 +121,11 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     test: CONTINUITY,
     edits: [edit('replica/groups/ordered/ordered-writes', 'time.isWanted', 'time.isUsed')],
   },
+  {
+    name: 'fast-timestamp-trusted',
+    title: 'the writes of a group whose time is far ahead are dated to the end of an outage of the archiver',
+    rule: 'none',
+    test: 'test/unit/archive/timeline.test.ts',
+    edits: [edit('archive/timeline', '(stampMs <= latestMs || wasJustRead)', 'true')],
+  },
 ];

@@ -47,6 +47,20 @@ t.test('writes while the clock is behind open a gap, which spares the time befor
   t.end();
 });
 
+t.test('a timestamp that is far ahead counts as the time of the read, unless the previous read is old', (t) => {
+  const hourMs = 3_600_000;
+  const soon = timed(CHAIN, 100_300, [100_100 + hourMs, WRITE]);
+  t.strictSame([soon.batches[0]?.timeMs, soon.times.gaps], [100_300, undefined]);
+  t.strictSame(timed(CHAIN, 160_000, [110_000 + hourMs, WRITE]).times.gaps, [[100_001, 159_999]], 'as after an outage');
+  const skewed = timed(CHAIN, 160_000, [110_000, WRITE], [160_030, WRITE]);
+  t.strictSame(
+    [skewed.batches.map(({ timeMs }) => timeMs), skewed.times.gaps],
+    [[110_000, 160_000], undefined],
+    'a skewed clock leaves no gap',
+  );
+  t.end();
+});
+
 t.test('a snapshot serves no time before a clock is right', (t) => {
   const behind = timed({ fromMs: 0, toMs: 0, lastMs: 0 }, 40_000, [39_000, WRITE]).times;
   t.equal(behind.fromMs, 0);
