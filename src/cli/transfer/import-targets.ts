@@ -218,7 +218,7 @@ export class Targets {
   async #resolves(keyspace: string): Promise<boolean> {
     using client = this.connect(keyspace);
     try {
-      // A local read creates no database, and needs no quorum.
+      // A local read creates no database.
       await client.get('k', { consistency: hasLeader(this.#default) ? 'stale' : 'one' });
       return true;
     } catch (error) {

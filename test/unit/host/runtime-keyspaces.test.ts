@@ -144,7 +144,7 @@ t.test('a replica that has missed the creation of a keyspace does not deny that 
   t.equal(alone.status, 503);
   t.hasStrict(await alone.json(), {
     code: 'no_leader',
-    detail: 'This replica knows no keyspace "orders", and reaches no quorum of the system group to confirm that',
+    detail: 'This replica knows no keyspace "orders", and reaches no majority to confirm that',
   });
 
   await start(first);
