@@ -7,6 +7,7 @@ import { decodeBatch } from '../../../../state-machine/index.js';
 import { unlessDamaged } from '../../world/damaged-reads.js';
 import { partitionOfGroup } from '../../world/group-names.js';
 import { Violation, type Observer, type SimProcess } from '../../world/types.js';
+import { RIGHT_MS } from '../mixed/clocks.js';
 
 /** Times are whole milliseconds, and a deletion and the end of a read each move later batches by one. */
 const ROUNDING_MS = 3;
@@ -96,7 +97,7 @@ export class PartitionHistories implements Observer {
       const lagMs = batch === null ? 0 : lagMsOf(lagOf(payload));
       const stampMs = batch === null ? 0 : timeOf(payload) + lagMs;
       // The cluster time pauses when it is corrected backwards, whereas a group's time runs on, and slews.
-      const ranOnMs = Math.min(stampMs, this.#nowMs() + this.#aheadMs);
+      const ranOnMs = Math.min(stampMs, this.#nowMs() + this.#aheadMs, this.latestMs + RIGHT_MS);
       step = {
         index,
         revision: member.revision,

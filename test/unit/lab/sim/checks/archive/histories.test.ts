@@ -1,0 +1,73 @@
+import t from 'tap';
+import { commandOf } from '../../../../../../src/api/resp/across/move-side.js';
+import type { GroupId } from '../../../../../../src/base/brand.js';
+import type { Entry } from '../../../../../../src/engines/entry.js';
+import { BatchBuilder } from '../../../../../../src/kv/batch-builder.js';
+import { withTime } from '../../../../../../src/kv/batch-time.js';
+import { PartitionHistories } from '../../../../../../src/lab/sim/checks/archive/histories.js';
+import type { SimProcess, Violation } from '../../../../../../src/lab/sim/world/types.js';
+
+const GROUP = 'app/0';
+
+/** One replica that applies entries. The digest of its state is the index of the last one. */
+function recorded() {
+  const state = { trueMs: 0, shownMs: 0, index: 0, revision: 0 };
+  const process = {
+    wallMs: 0,
+    served: { time: { nowMs: () => state.shownMs, ahead: () => new Map() } },
+    memberOf: () => ({ appliedIndex: state.index, revision: state.revision, digest: () => String(state.index) }),
+  } as unknown as SimProcess;
+  const histories = new PartitionHistories(
+    () => state.trueMs,
+    () => [process],
+  );
+  /** Applies a write with a timestamp, or else an entry without commands. */
+  const apply = (trueMs: number, shownMs: number, stampMs?: number): void => {
+    const index = state.index + 1;
+    Object.assign(state, { trueMs, shownMs, index, revision: state.revision + Number(stampMs !== undefined) });
+    const builder = new BatchBuilder(true);
+    builder.addCommand(commandOf([['incr', 'a']]));
+    const content =
+      stampMs === undefined
+        ? { kind: 'noop', payload: new Uint8Array() }
+        : { kind: 'commands', payload: withTime(builder.take(), stampMs) };
+    histories.onApplied(process, GROUP as GroupId, { index, ...content } as Entry);
+  };
+  /** The invariant that a restore of the state after `index` violates. */
+  const restore = (index: number, atMs: number, passedMs = Infinity) => {
+    try {
+      histories.checkState(GROUP, String(index), atMs, passedMs);
+      return null;
+    } catch (error) {
+      return (error as Violation).invariant;
+    }
+  };
+  return { apply, restore };
+}
+
+t.test('a write is due at its timestamp only as far as a pause of the cluster time explains it', (t) => {
+  const paused = recorded();
+  paused.apply(0, 10_000, 10_000);
+  paused.apply(100, 10_070, 10_100);
+  t.equal(paused.restore(1, 10_090), null);
+  t.equal(paused.restore(1, 10_110), 'restore-complete');
+
+  paused.apply(30_100, 10_100, 40_100);
+  t.equal(paused.restore(2, 12_200), 'restore-complete', 'and by no more than correct clocks differ');
+
+  const steady = recorded();
+  steady.apply(0, 10_000, 10_000);
+  steady.apply(70, 10_070, 10_100);
+  t.equal(steady.restore(1, 10_090), 'restore-complete');
+  t.end();
+});
+
+t.test('a keyspace may be restored empty before its creation, but never with a write', (t) => {
+  const { apply, restore } = recorded();
+  apply(5000, 15_000);
+  apply(5001, 15_001);
+  apply(5002, 15_002, 15_002);
+  t.equal(restore(2, 11_000, 4000), null);
+  t.equal(restore(3, 11_000, 4000), 'restore-not-later');
+  t.end();
+});
