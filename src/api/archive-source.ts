@@ -132,6 +132,7 @@ async function readLog(router: Router, name: string, cursor: Cursor): Promise<Lo
     cursor: slice.cursor,
     completeMs: slice.isLast ? completeMsOf(router, askedMs) : 0,
     nowMs: Math.ceil(router.nowMs()),
+    groupMs: slice.groupMs,
     revision: slice.revision,
   };
 }

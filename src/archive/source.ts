@@ -31,6 +31,8 @@ export interface LogPage {
   readonly completeMs: number;
   /** The replica's cluster time when it read the page. */
   readonly nowMs: number;
+  /** The group's own time then, from which its timestamps are taken. */
+  readonly groupMs: number;
   /** The partition's revision at the replica, which may be beyond the page. */
   readonly revision: number;
 }

@@ -48,7 +48,7 @@ export function timePage(chain: ChainTimes, page: LogPage, passedMs: number): Ti
   const latestMs = page.nowMs + SKEW_MS_MAX;
   const wasJustRead = page.nowMs - Math.max(chain.fromMs, chain.toMs) <= SKEW_MS_MAX;
   const isTrusted = (stampMs: number): boolean =>
-    stampMs > earliestMs && (stampMs <= latestMs || wasJustRead) && !isClockBehind;
+    stampMs > earliestMs && (Math.max(stampMs, page.groupMs) <= latestMs || wasJustRead) && !isClockBehind;
   const deletions: FoundDeletion[] = [];
   let { gaps = [], lastMs } = chain;
   const batches = page.batches.map(({ payload, timeMs }): LoggedBatch => {

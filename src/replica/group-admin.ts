@@ -65,6 +65,8 @@ export interface LogSlice {
   /** True if no write that was acknowledged before the read follows `entries`. */
   readonly isLast: boolean;
   readonly revision: Revision;
+  /** The group's time at the read, or at the group's end. */
+  readonly groupMs: number;
 }
 
 export interface LogSnapshot {

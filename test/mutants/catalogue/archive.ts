@@ -126,6 +126,6 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     title: 'the writes of a group whose time is far ahead are dated to the end of an outage of the archiver',
     rule: 'none',
     test: 'test/unit/archive/timeline.test.ts',
-    edits: [edit('archive/timeline', '(stampMs <= latestMs || wasJustRead)', 'true')],
+    edits: [edit('archive/timeline', 'Math.max(stampMs, page.groupMs)', 'stampMs')],
   },
 ];

@@ -84,6 +84,7 @@ t.test('a cursor continues at every replica and through a change of leader, with
     const page = whole(await read(cluster, name, snapshot.cursor));
     t.strictSame(keysOf(page), ['key-b', 'key-c']);
     t.hasStrict(page, { completeMs: askedMs, revision: 3 });
+    t.ok(page.groupMs >= beforeMs && page.groupMs <= first.router.nowMs() + 1);
     t.ok(page.batches.every(({ timeMs }) => timeMs >= beforeMs && timeMs <= first.router.nowMs() + 1));
     t.strictSame(keysOf(await read(cluster, 'n1', page.cursor)), []);
   }

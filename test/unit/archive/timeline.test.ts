@@ -17,7 +17,7 @@ const OPEN = Number.MAX_SAFE_INTEGER;
 function timed(chain: ChainTimes, nowMs: number, ...batches: (readonly [number, Uint8Array])[]) {
   const cursor = { group: 'default/0', index: 1, term: 1, termId: 1 };
   const page = { batches: batches.map(([timeMs, payload]) => ({ timeMs, payload })), cursor, revision: 1 };
-  return timePage(chain, { ...page, completeMs: nowMs, nowMs }, 100_000);
+  return timePage(chain, { ...page, completeMs: nowMs, nowMs, groupMs: nowMs }, 100_000);
 }
 
 t.test('a write without a timestamp opens a gap up to the next known time', (t) => {
@@ -52,6 +52,15 @@ t.test('a timestamp that is far ahead counts as the time of the read, unless the
   const soon = timed(CHAIN, 100_300, [100_100 + hourMs, WRITE]);
   t.strictSame([soon.batches[0]?.timeMs, soon.times.gaps], [100_300, undefined]);
   t.strictSame(timed(CHAIN, 160_000, [110_000 + hourMs, WRITE]).times.gaps, [[100_001, 159_999]], 'as after an outage');
+  const batches = [{ timeMs: 131_000, payload: WRITE }];
+  const cursor = { group: 'default/0', index: 1, term: 1, termId: 1 };
+  const page = { batches, cursor, revision: 1, completeMs: 0, nowMs: 160_000, groupMs: 190_000 };
+  const first = timePage(CHAIN, page, 100_000).times;
+  t.strictSame(
+    timePage(first, { ...page, completeMs: 160_000 }, 100_000).times.gaps,
+    [[100_001, 159_999]],
+    'also over several pages, and if the outage is longer than the group is ahead',
+  );
   const skewed = timed(CHAIN, 160_000, [110_000, WRITE], [160_030, WRITE]);
   t.strictSame(
     [skewed.batches.map(({ timeMs }) => timeMs), skewed.times.gaps],

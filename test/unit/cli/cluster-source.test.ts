@@ -25,6 +25,7 @@ const PAGE: LogPage = {
   cursor: CURSOR,
   completeMs: 9,
   nowMs: 10,
+  groupMs: 10,
   revision: 1,
 };
 

@@ -28,6 +28,8 @@ type Log = OrderedEngine<never, OrderedEffects>;
 export interface LogReaderOptions {
   readonly member: Pick<MemberOptions, 'clock' | 'group' | 'store'>;
   readonly state: AppliedState;
+  /** The time with which a leader would stamp an entry now. */
+  groupMs(): number;
   /** Null while this member's copy must not answer for the group. */
   log(): Log | null;
   /** Opens a fresh checkpoint in the format `runs`; null for an empty state. */
@@ -110,7 +112,8 @@ export class LogReader {
       bytes += entry.payload.length + PAGE.entryOverheadBytes;
     }
     const end = this.#cursorAt(log, entries.at(-1) ?? { index, term });
-    return { entries, cursor: end, isLast: index === state.index, revision: state.revision };
+    const groupMs = this.#options.groupMs();
+    return { entries, cursor: end, isLast: index === state.index, revision: state.revision, groupMs };
   }
 
   /** Returns the last applied entries, for a member that is about to be deleted; null if its log is unusable. `members` counts those that end together. */
@@ -132,6 +135,7 @@ export class LogReader {
     const end = !isWhole ? 'replaced' : isSplit ? 'split' : 'dropped';
     const cursor = this.#cursorAt(log, state);
     return {
+      groupMs: this.#options.groupMs(),
       start,
       cursor,
       entries: entries.reverse(),

@@ -15,6 +15,7 @@ export interface LogTail {
   readonly termStarts: readonly TermStart[];
   readonly bytes: number;
   readonly revision: Revision;
+  readonly groupMs: number;
   /** The answer to a reader that has all of `entries`. */
   readonly end: Extract<LogBreak, 'dropped' | 'replaced' | 'split'>;
 }
@@ -51,11 +52,11 @@ export class LogTails implements LogTailReader {
   read(asked: LogCursor): LogSlice | LogBreak | undefined {
     const tail = this.#tails.get(asked.group);
     if (tail === undefined) return undefined;
-    const { cursor, end, entries, revision, start, termStarts } = tail;
+    const { cursor, end, entries, groupMs, revision, start, termStarts } = tail;
     const known = asked.index - start.index;
     const term = (known === 0 ? start : entries[known - 1])?.term;
     const termId = startAt(termStarts, logIndex(asked.index))?.id ?? UNKNOWN_ID;
     if (term === undefined || !isSameTerm(asked, { term, termId })) return 'replaced';
-    return known === entries.length ? end : { entries: entries.slice(known), cursor, isLast: false, revision };
+    return known === entries.length ? end : { entries: entries.slice(known), cursor, isLast: false, revision, groupMs };
   }
 }

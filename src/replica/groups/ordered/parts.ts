@@ -136,6 +136,7 @@ export class MemberParts<Extra extends object> {
     this.logReader = new LogReader({
       member: options,
       state: this.applied,
+      groupMs: () => this.time.nowMs(),
       log: () => (member.closed || member.withholdsState || hooks.isInstalling() ? null : hooks.core()),
       openCheckpoint: () => this.transfers.copy(options.store, 'runs'),
     });
