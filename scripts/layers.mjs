@@ -50,6 +50,7 @@ const ROWS = [
         'api/resp/across/sweeper.',
         'api/resp/service.',
         'api/resp/types.',
+        'api/unknown-keyspace.',
         'client/lock',
         'client/watch',
         'client/abort.',
