@@ -70,6 +70,7 @@ const KNOBS = exact(
     repairs: { type: 'boolean' },
     founding: { enum: ['grown', 'replaced'] },
     exchangesAddresses: { type: 'boolean' },
+    cacheBytes: COUNT,
     heapBytes: { type: 'integer', minimum: 1 },
     deadAfterMs: { type: 'integer', minimum: 0 },
     scrubRateBytes: { type: 'integer', minimum: 0 },

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { drawPlan } from '../../../../../../src/lab/sim/plan/draw/index.js';
+import { DEFAULT_DRAW, drawPlan } from '../../../../../../src/lab/sim/plan/draw/index.js';
 import {
   FAULT_CLASSES,
   LEADERLESS_FAULTS,
@@ -17,7 +17,7 @@ import { REGION_NEMESES } from '../../../../../../src/lab/sim/plan/nemesis/regio
 import { REPAIR_NEMESES } from '../../../../../../src/lab/sim/plan/nemesis/repair.js';
 import { SPLIT_NEMESES } from '../../../../../../src/lab/sim/plan/nemesis/split.js';
 import { SEMISYNC_NEMESES } from '../../../../../../src/lab/sim/plan/nemesis/semisync.js';
-import type { Plan } from '../../../../../../src/lab/sim/plan/plan.js';
+import { SIMULATED_ENGINES, type Plan } from '../../../../../../src/lab/sim/plan/plan.js';
 import { checkPlan } from '../../../../../../src/lab/sim/plan/schema.js';
 import { exactly } from '../../../../../fixtures/patterns.js';
 
@@ -35,6 +35,22 @@ t.test('a thousand seeds give valid plans, which survive JSON', async (t) => {
     if (JSON.stringify(checked) !== JSON.stringify(plan)) t.fail(`seed ${seed}`);
   }
   t.pass('all of them');
+});
+
+t.test('so do the plans of every engine and mode, or a saved failure could not be replayed', async (t) => {
+  const modes = ['idle', 'expiry', 'transactions', 'placed', 'splits', 'repair', 'mixed', 'calm', 'merge'];
+  const pairs = [...modes.map((mode) => [mode]), ['repair', 'placed'], ['repair', 'mixed'], ['merge', 'mixed']];
+  for (const engine of SIMULATED_ENGINES) {
+    for (const names of pairs) {
+      const options = { ...DEFAULT_DRAW, engine, ...Object.fromEntries(names.map((name) => [name, true])) };
+      t.doesNotThrow(
+        () => {
+          for (let seed = 0; seed < 40; seed++) checkPlan(JSON.parse(JSON.stringify(drawPlan(seed, options))));
+        },
+        `${engine} ${names.join(' ')}`,
+      );
+    }
+  }
 });
 
 t.test('the same seed gives the same plan, another seed another one', async (t) => {
