@@ -38,7 +38,8 @@ function wayOutOf({ engine, isPlaced }: RebuildStatus): string {
   const promote = engine === 'semisync' ? '`kvorum leader transfer --force`, or ' : '';
   const remove =
     engine === 'raft' || engine === 'semisync' || isPlaced ? '' : '`kvorum member remove`, or if that is refused ';
-  return `If that lasts, start those that are down; if they are gone for good, see ${promote}${remove}${recover}`;
+  const save = remove === '' ? '' : '. If all wait, `kvorum export` their stopped directories for a new cluster';
+  return `If that lasts, start those that are down; if they are gone for good, see ${promote}${remove}${recover}${save}`;
 }
 
 function differenceWarnings({ differing }: RepairStatus): Warning[] {

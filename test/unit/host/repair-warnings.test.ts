@@ -21,6 +21,7 @@ t.test('a rebuild that waits names the command that ends the wait', async (t) =>
   t.matchStrict(rebuildText(statusOf({ waitsForPeers: true })), /`kvorum recover` on a survivor$/);
   t.matchStrict(rebuildText(statusOf({ waitsForPeers: true, isPlaced: true })), /`kvorum keyspace recover --plan`$/);
   t.matchStrict(rebuildText(statusOf({ waitsForPeers: true, engine: 'semisync' })), /`kvorum leader transfer --force`/);
+  t.matchStrict(rebuildText(statusOf({ waitsForPeers: true, engine: 'causal' })), /If all wait, `kvorum export`/);
   t.notMatch(rebuildText(statusOf({ waitsForPeers: true, isOnlyCopy: true })), /drop|delete/);
 });
 

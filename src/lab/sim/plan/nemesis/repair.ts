@@ -112,6 +112,16 @@ function areEven(holders: readonly SimProcess[], group: GroupId): boolean {
   return !states.includes(null) && new Set(states).size === 1;
 }
 
+/**
+ * Whether a leaderless member can vouch for its copy. Without a system group, a replica that has no write cannot tell itself
+ * from one with a lost disk. Damage to its peers would then be the loss of all copies, for which the group must wait.
+ */
+function countsAsCopy(process: SimProcess, group: GroupId): boolean {
+  const member = process.memberOf(group);
+  if (member === null || !isLeaderless(member) || process.served?.repair.status().rebuilding.length !== 0) return false;
+  return !member.isEmpty || process.memberOf(SYSTEM_GROUP) !== null;
+}
+
 /** Whether the logs of the leaderless `victims` still hold every write that another holder lacks. */
 function areLogged(victims: readonly SimProcess[], holders: readonly SimProcess[], group: GroupId): boolean {
   const spared = holders.find((each) => !victims.includes(each))?.memberOf(group) ?? null;
@@ -345,6 +355,7 @@ export const REPAIR_NEMESES: readonly Nemesis[] = [
     yield () => losses.mayLose(victims, group);
     isolate(stage, [laggard.id], 'both', lagMs + 2 * POLL_MS, false);
     yield elapsed(cast, lagMs);
+    if (!countsAsCopy(laggard, group)) return;
     if (!losses.mayLose(victims, group) || !areLogged(victims, losses.holders(group), group)) return;
     for (const victim of victims) damage(cast, victim, { file: 'manifest', how: 'flip', group }, 0);
   }),
