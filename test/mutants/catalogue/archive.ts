@@ -19,9 +19,6 @@ const DEPOSED = archived([HANDOVER], { seed: 622, archivers: 2, keepMs: 1500 });
 const POWER: Action = ['power', { target: 'all', loss: 'unsynced', restartMs: 20 }];
 const KEEPING: ArchivePlan = { seed: 7, archivers: 1, keepMs: 600_000 };
 
-/** A replica whose clock is an hour ahead loses the cluster time with its power, again and again. */
-const AHEAD = archived(repeated(9, POWER), KEEPING, [HOUR_MS, 0, 0]);
-
 /** A keyspace is created again while only two replicas run, which go by the clock that is an hour behind. */
 const BEHIND = archived(
   [
@@ -88,8 +85,7 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     name: 'complete-by-own-clock',
     title: 'a replica that has just started states by its own clock up to when a page of its log is complete',
     rule: 'none',
-    plan: AHEAD,
-    by: ['restore-complete', 'archive-restorable'],
+    test: 'test/unit/api/archive-source.test.ts',
     edits: [edit('api/archive-source', 'Math.min(askedMs, router.nowMs())', 'askedMs')],
   },
   {

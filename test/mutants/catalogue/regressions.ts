@@ -93,8 +93,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     name: 'forged-digest-to-an-empty-replica',
     title: 'a digest with a rejected clock lets a new writer id begin to write',
     rule: 'G6',
-    plan: 'test/regressions/forged-digest-to-an-empty-replica.json',
-    by: ['above-what-was-collected'],
+    test: 'test/unit/engines/leaderless/incarnation.test.ts',
     edits: [
       edit('engines/leaderless/digest', 'if (isAdmitted)', 'if (true)'),
       edit('engines/leaderless/start', 'known && row !== null && !syncing', 'known && !syncing'),
@@ -104,8 +103,7 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     name: 'founder-opens-after-a-move',
     title: 'a founder that first opens a semisync partition after a move waits for an invitation',
     rule: 'none',
-    plan: 'test/regressions/founder-opens-after-a-move.json',
-    by: ['convergence'],
+    test: 'test/unit/engines/semisync/members.test.ts',
     edits: [edit('engines/semisync/state', 'options.isFounder === true', 'false')],
   },
   {

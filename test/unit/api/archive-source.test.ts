@@ -10,6 +10,7 @@ import { assertDefined } from '../../../src/base/assert.js';
 import { replicaId } from '../../../src/base/brand.js';
 import { isKvorumError } from '../../../src/base/errors/error.js';
 import { READER_BYTES_MAX } from '../../../src/replica/groups/common/log-retention.js';
+import type { Router } from '../../../src/replica/router.js';
 import { adminOf, groupsOf } from '../../../src/replica/routing/keyspace-admin.js';
 import { VirtualCluster, type VirtualNode } from '../../fixtures/virtual-cluster.js';
 
@@ -93,6 +94,19 @@ t.test('a cursor continues at every replica and through a change of leader, with
   t.equal(await read(cluster, 'n2', { ...snapshot.cursor, index: index + 100 }), 'diverged', 'a lost end');
   cluster.isolate('n1');
   await t.rejects(localSource(first.router).readLog('default', snapshot.cursor), /leader|time/);
+});
+
+t.test('a page is not complete up to a time that the replica takes back during the read', async (t) => {
+  const cluster = await VirtualCluster.start(t, { hasDisks: true });
+  const leader = await cluster.lead('n1');
+  await put(leader, 'key-a');
+  const cursor = await cursorOf(leader);
+  // A replica that has just started goes by its own clock, here an hour ahead, until it hears a peer.
+  const aheadMs = [3_600_000];
+  const nowMs = () => leader.router.nowMs() + (aheadMs.pop() ?? 0);
+  const router = { nowMs, keyspace: (name: string) => leader.router.keyspace(name) } as Router;
+  const page = whole(await localSource(router).readLog('default', cursor));
+  t.equal(page.completeMs, Math.floor(leader.router.nowMs()));
 });
 
 t.test('a cursor continues through a move, and ends with a split or a drop', async (t) => {

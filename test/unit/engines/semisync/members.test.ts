@@ -59,6 +59,18 @@ t.test('a replica with nothing joins, has everything, and can lead', async (t) =
   );
 });
 
+t.test('a founder that first opens the group after a change of members needs no invitation', async (t) => {
+  const network = new Network(ids('abcd'), 1, { writeQuorum: 1 });
+  network.forget('c');
+  network.run(6);
+  change(t, network, remove('d'));
+  network.propose('a');
+  network.join('c', { isFounder: true });
+  network.run(30);
+  t.strictSame(idsOf(committed(network, 'c') ?? formedWith([])), ids('abc'));
+  t.equal(network.member('c').state.length, network.member('a').state.length);
+});
+
 t.test('while a new member catches up nothing changes for the others', async (t) => {
   const network = group('abc');
   network.join('d');

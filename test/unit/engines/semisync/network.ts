@@ -46,12 +46,12 @@ export class Network {
       this.members.set(id, new TestMember(id, disk, this.#create(id, disk, this.#ids), this.#ids));
   }
 
-  /** A replica that the group was not formed with, or that has deleted what it had. */
-  join(id: string): void {
+  /** A replica that the group was not formed with, or that has deleted what it had; or a founder that does not know the others. */
+  join(id: string, own: Pick<NetworkOptions, 'isFounder'> = {}): void {
     const disk = new FakeDisk();
     const replica = id as ReplicaId;
     this.#disks.set(replica, disk);
-    this.members.set(replica, new TestMember(replica, disk, this.#create(replica, disk, []), []));
+    this.members.set(replica, new TestMember(replica, disk, this.#create(replica, disk, [], own), []));
   }
 
   /** Deletes all that a replica has. Nothing is on its way to or from it when it comes back. */
