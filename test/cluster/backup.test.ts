@@ -185,6 +185,25 @@ t.test('a full backup and two increments under load, after the loss of all hosts
   t.equal((await connect({ node: urlOf(second), keyspace: 'likes' }).get('a'))?.value, '1');
 });
 
+t.test('a backup of all keyspaces warns if no majority confirms their list', async (t) => {
+  const folder = testDirectory(t);
+  const keyspaces = { default: { engine: 'semisync', leader: 'n1', writeQuorum: 0, allowAsync: true } };
+  const cluster = await startCalmCluster(keyspaces, join(folder, 'data'));
+  t.teardown(() => cluster.close());
+  await connect({ node: urlOf(cluster), timeoutMs: PATIENCE_MS }).put('k', 'v');
+  const warningsOf = async (...flags: string[]): Promise<unknown> => {
+    const taken = await run(['backup', join(folder, 'all.backup'), '--node', urlOf(cluster), '-o', 'json', ...flags]);
+    t.equal(taken.exit, 0, taken.stderr);
+    return (JSON.parse(taken.stdout) as { warnings: unknown }).warnings;
+  };
+  t.strictSame(await warningsOf('--no-users'), []);
+  await Promise.all(cluster.nodes.slice(1).map((node) => node.close()));
+  t.strictSame(await warningsOf('--no-users'), [
+    'The system group has no majority: a keyspace that was created without this replica is not in the backup.',
+  ]);
+  t.strictSame(await warningsOf('--keyspace', 'default'), []);
+});
+
 t.test('metrics show the free disk space, and the time of the last backup', async (t) => {
   const folder = testDirectory(t);
   const cluster = await TestCluster.start(t, { replicas: 1 });

@@ -36,6 +36,9 @@ Examples:
 const FOLLOWED =
   'An import --follow of 0.5 has not finished: run `kvorum import --finish` after restoring this backup.';
 
+const UNCONFIRMED =
+  'The system group has no majority: a keyspace that was created without this replica is not in the backup.';
+
 /** How often a backup to a file begins, if replicas keep stopping. */
 const ATTEMPTS_MAX = 5;
 
@@ -75,7 +78,7 @@ async function run(path: string, flags: BackupFlags, command: Command, attempt =
     const followed = await keyspacesMarkedBy05(clientOf(command), (name) =>
       clientOf(command, undefined, undefined, name),
     );
-    const { bytes, head, keys, late, parts } = await takeBackup(clientOf(command), file, {
+    const { bytes, head, isListCurrent, keys, late, parts } = await takeBackup(clientOf(command), file, {
       names,
       earlier,
       users,
@@ -85,6 +88,7 @@ async function run(path: string, flags: BackupFlags, command: Command, attempt =
     progress.end();
     const isFollowed = followed.some(({ keyspace }) => names.length === 0 || names.includes(keyspace));
     const warnings = [
+      ...(isListCurrent || names.length > 0 ? [] : [UNCONFIRMED]),
       ...warningsOf(head, users),
       ...unfinishedWarnings(parts),
       ...lateWarnings(late),

@@ -33,6 +33,8 @@ export interface TakenBackup {
   readonly bytes: number;
   /** The parts whose snapshots are later than the others. */
   readonly late: readonly string[];
+  /** False if the system group had no majority to confirm the list of keyspaces. */
+  readonly isListCurrent: boolean;
 }
 
 export interface BackupTarget {
@@ -59,10 +61,8 @@ export async function takeBackup(
 ): Promise<TakenBackup> {
   const { cluster } = await client.status();
   if (earlier !== null && earlier.cluster !== cluster) {
-    throw new KvorumError(
-      'backup_not_continued',
-      `The earlier backup is of cluster ${earlier.cluster}, this one is ${cluster}`,
-    );
+    const detail = `The earlier backup is of cluster ${earlier.cluster}, this one is ${cluster}`;
+    throw new KvorumError('backup_not_continued', detail);
   }
   const { access, keyspaces: known, protected: isProtected, redis } = await settingsOf(client);
   const listed = await namedKeyspaces(client, names);
@@ -125,7 +125,8 @@ export async function takeBackup(
   const keys = parts.reduce((sum, part) => sum + part.keys, 0);
   const end = sealJson(FRAME.fileEnd, { parts: parts.length, keys, sha256: hash.digest('hex') });
   await target.write(end);
-  return { head, parts, keys, bytes: bytes + end.length, late: parts.length > 1 ? [...cut.late] : [] };
+  const late = parts.length > 1 ? [...cut.late] : [];
+  return { head, parts, keys, bytes: bytes + end.length, late, isListCurrent: access?.current !== false };
 }
 
 /** Finds the part of the earlier backup that a partition continues. */
