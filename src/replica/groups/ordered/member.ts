@@ -376,8 +376,13 @@ export abstract class OrderedMember<
     return this.core?.quiescent === true && this.#isIdle && !this.hasRequests && !this.#catchUp.isOutdated;
   }
 
+  /** True during a write stall. */
+  get isStalled(): boolean {
+    return this.transfers.isStalled;
+  }
+
   get dueTicks(): number {
-    const hasWork = !this.#isIdle || this.transfers.isStalled || this.time.hasBacklog;
+    const hasWork = !this.#isIdle || this.isStalled || this.time.hasBacklog;
     return hasWork || this.pollsRequests ? 1 : (this.core?.dueTicks ?? 1);
   }
 

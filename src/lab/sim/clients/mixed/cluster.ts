@@ -1,6 +1,7 @@
-import type { GroupId, ReplicaId } from '../../../../base/brand.js';
+import { parseGroupId, type GroupId, type ReplicaId } from '../../../../base/brand.js';
 import { KvorumError } from '../../../../base/errors/error.js';
 import type { Prng } from '../../../../base/prng.js';
+import { coreOf, isLeaderless } from '../../../../replica/groups/any-member.js';
 import { SUPPORTED_LEVEL } from '../../../../state-machine/supported-level.js';
 import { ClockLimits, RIGHT_MS } from '../../checks/mixed/clocks.js';
 import type { ExpiryRules } from '../../checks/mixed/expiry.js';
@@ -123,6 +124,14 @@ export class Cluster {
 
   get isAmidFaults(): boolean {
     return !this.isSettingUp && !this.isDraining;
+  }
+
+  /** True while the leader of a partition of the keyspace is in a write stall. */
+  get isStalled(): boolean {
+    return this.replicas
+      .flatMap(({ served }) => [...(served?.members.values() ?? [])])
+      .filter(({ group }) => parseGroupId(group).keyspace === MIXED_KEYSPACE)
+      .some((member) => !isLeaderless(member) && coreOf(member)?.role === 'leader' && member.isStalled);
   }
 
   /** Whether an error message names a damaged block of the group that is beyond repair. */

@@ -49,17 +49,21 @@ export class RegistrationClient implements MixedClient {
     owner.life.abort();
   }
 
-  /** All owners die. In the healed cluster, no key may then outlast its time to live, whatever outages it has been credited with. */
+  /**
+   * All owners die. In the healed cluster, no key may then outlast its time to live, whatever outages it has been credited with.
+   * A write stall is the one outage that a healed cluster still has, so the time counts from the last one (kv/LEASES.md).
+   */
   async finish(): Promise<void> {
     const { cluster, connection } = this.#parts;
     for (const { life } of this.#alive) life.abort();
-    const diedMs = cluster.nowMs;
+    let sinceMs = cluster.nowMs;
     for (const owner of [...this.#dead, ...this.#alive].toSorted((one, other) => one.ttlMs - other.ttlMs)) {
       for (;;) {
         const calledMs = cluster.nowMs;
+        if (cluster.isStalled) sinceMs = calledMs;
         if (!(await connection.retryUntilDone(() => this.#isPresent(owner)))) break;
-        if (calledMs - diedMs > owner.ttlMs / (1 - TIME_DRIFT_MAX) + LATE_MS) {
-          const detail = `${owner.key} has ${owner.ttlMs} ms to live, and exists ${Math.round(calledMs - diedMs)} ms after its owner's death`;
+        if (calledMs - sinceMs > owner.ttlMs / (1 - TIME_DRIFT_MAX) + LATE_MS) {
+          const detail = `${owner.key} has ${owner.ttlMs} ms to live, and exists ${Math.round(calledMs - sinceMs)} ms after its owner's death and the last write stall`;
           throw new Violation('dead-owner-gone', detail);
         }
         await cluster.sleep(POLL_MS);
