@@ -50,6 +50,7 @@ const ROWS = [
         'api/resp/across/sweeper.',
         'api/resp/service.',
         'api/resp/types.',
+        'api/call-checks.',
         'api/unknown-keyspace.',
         'client/lock',
         'client/watch',

@@ -193,6 +193,8 @@ export interface ReplicaInfo {
 
 /** The feature level of the cluster, for status and for requests. */
 export interface ClusterLevelView extends FeatureLevels {
+  /** The highest level that this replica or one of its peers has reached. */
+  readonly highestKnown: number;
   /** Members that keep the level below `supported`, because they are disconnected or run an older build. */
   readonly waitsFor: readonly ReplicaId[];
   /** The feature level conflict that made a recent handshake with the replica fail; null if there was none. */

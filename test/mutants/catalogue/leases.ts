@@ -23,6 +23,17 @@ const SERVICES = directed(
   },
 );
 
+const REGISTRATIONS = directed([['power', { target: 'minority', loss: 'unsynced', restartMs: 200 }]], {
+  clients: 0,
+  expected: 0,
+  mixed: {
+    isCreated: false,
+    partitions: 1,
+    clocksAheadMs: [0, 0, 0],
+    clients: [{ kind: 'registration', seed: 2, fromMs: 0, thinkMeanMs: 100 }],
+  },
+});
+
 export const LEASE_MUTANTS: readonly Mutant[] = [
   {
     name: 'new-leader-counts-no-downtime',
@@ -130,6 +141,21 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     plan: SERVICES,
     by: ['copy-converges'],
     edits: [edit('replica/streams/watch/hub', '!rewritten.has(key)', 'key === page.keys[0]')],
+  },
+  {
+    name: 'uptime-counts-as-downtime',
+    title: "a leader counts all time as downtime, so a dead owner's registration stays",
+    rule: 'none',
+    plan: REGISTRATIONS,
+    by: ['dead-owner-gone'],
+    edits: [edit('replica/groups/ordered/downtime', 'isNew || isStuck ||', 'true ||')],
+  },
+  {
+    name: 'new-replica-refuses-leases',
+    title: 'a replica that was just added refuses a lease for good, until it has taken the feature level',
+    rule: 'none',
+    test: 'test/unit/replica/control/metadata/cluster-level.test.ts',
+    edits: [edit('api/call-checks', 'current < highestKnown', 'false')],
   },
   {
     name: 'stale-replica-denies-keyspace',

@@ -71,7 +71,6 @@ export class ClusterLevel implements ClusterLevelView, LevelHandshake {
     this.#onSettled();
   }
 
-  /** The highest level that this replica or one of its peers has reached. */
   get highestKnown(): number {
     return Math.max(this.current, ...[...this.#peers.values()].map(({ current }) => current));
   }

@@ -1,3 +1,4 @@
+import { admitCall } from '../../../../api/call-checks.js';
 import { whenKeyspaceIsSettled } from '../../../../api/unknown-keyspace.js';
 import type { ReplicaId, Revision } from '../../../../base/brand.js';
 import type { Dot } from '../../../../base/dot.js';
@@ -5,8 +6,9 @@ import { KvorumError, toKvorumError } from '../../../../base/errors/error.js';
 import { LIMITS } from '../../../../base/limits.js';
 import type { LockRange } from '../../../../client/lock-context.js';
 import { keysOfCall, keysOfCommand } from '../../../../commands/command-keys.js';
+import type { CallSpec } from '../../../../commands/definition.js';
 import { isError } from '../../../../commands/replies.js';
-import { callNamed, CALLS, levelRefusal } from '../../../../commands/table.js';
+import { CALLS } from '../../../../commands/table.js';
 import { holdersOf } from '../../../../replica/routing/keyspace-admin.js';
 import type { Change } from '../../../../state-machine/index.js';
 import { collectionLength } from '../../../../kv/collections/header.js';
@@ -72,11 +74,10 @@ export class ApiFrontend {
     const keyspace = this.#options.served.keyspace(this.#options.keyspace);
     const { history } = this;
     if (keyspace === undefined || history === null) return fail(new KvorumError('unknown_keyspace'));
-    const { current } = this.#options.served.level;
-    const late = callsIn(request).find(({ name }) => (CALLS.get(name)?.level ?? 0) > current);
-    if (late !== undefined) return fail(tooNew(levelRefusal(callNamed(late.name), current).error));
-    if (request.type === 'write' && (request.command.level ?? 0) > current) return fail(tooNew('needs feature level'));
-    const session = new SessionScope(this.#options.served.router.sessions, token);
+    const { router } = this.#options.served;
+    const [refusal] = levelsIn(request).flatMap((needs) => admitCall(router, needs) ?? []);
+    if (refusal !== undefined) return fail(new KvorumError(refusal.code, refusal.detail));
+    const session = new SessionScope(router.sessions, token);
     const done = (outcome: Outcome): void => reply({ type: 'done', history, token: session.header(), ...outcome });
     const call = { keyspace, session, options: session.optionsFor(keyspace) ?? {}, done, fail };
     if (request.type === 'write') write(call, request.command);
@@ -128,8 +129,10 @@ function callsIn(request: MixedRequest): readonly CallRequest[] {
   return request.type === 'write' ? (request.command.calls?.list ?? []) : [];
 }
 
-function tooNew(detail: string): KvorumError {
-  return new KvorumError('unsupported_operation', detail);
+/** The feature levels that a request needs. */
+function levelsIn(request: MixedRequest): readonly Pick<CallSpec, 'level' | 'name'>[] {
+  const calls = callsIn(request).map(({ name }) => ({ name, level: CALLS.get(name)?.level ?? 0 }));
+  return request.type === 'write' ? [...calls, { name: 'write', level: request.command.level ?? 0 }] : calls;
 }
 
 function sinkOf(send: (message: WatchMessage) => void): WatchSink {
@@ -169,7 +172,7 @@ function write({ done, fail, keyspace, options, session }: Call, command: Comman
     session.observeWrite(keyspace, key, result);
     // The clients' scripts call their newest command first, so a script that lacks it has had no effect.
     const [first = null] = result.replies ?? [];
-    if (isError(first) && LACKS_COMMAND.test(first.error)) fail(tooNew(first.error));
+    if (isError(first) && LACKS_COMMAND.test(first.error)) fail(new KvorumError('unsupported_operation', first.error));
     else if (result.error === null) done({ items: new Map(), result });
     else fail(new KvorumError(result.error));
   };

@@ -1,4 +1,5 @@
 import t from 'tap';
+import { admitCall } from '../../../../../src/api/call-checks.js';
 import { replicaId, type ReplicaId } from '../../../../../src/base/brand.js';
 import { silentLogger } from '../../../../../src/base/logger.js';
 import { ClusterLevel } from '../../../../../src/replica/control/metadata/cluster-level.js';
@@ -6,6 +7,8 @@ import { SUPPORTED_LEVEL } from '../../../../../src/state-machine/supported-leve
 import { exactly } from '../../../../fixtures/patterns.js';
 import { converged, prepareRaft, startRaft } from '../../../../fixtures/replica/engine-clusters.js';
 import { script, submit, textOf } from '../../../../fixtures/replica/scripts.js';
+import { VirtualCluster } from '../../../../fixtures/virtual-cluster.js';
+import { add, change, REPLICAS } from '../members/support.js';
 
 const [N1, N2, N3, N4] = ['n1', 'n2', 'n3', 'n4'].map(replicaId) as [ReplicaId, ReplicaId, ReplicaId, ReplicaId];
 
@@ -150,6 +153,21 @@ t.test('the first script of a new cluster runs at the top level, although a memb
   const calls = { list: [script("return string.format('%d', 2^40)")], keyBytes: 100, valueBytes: 100 };
   const result = await submit(cluster.node(N2).keyspace, { operations: [], calls });
   t.equal(result instanceof Error ? result.code : textOf(result?.replies ?? null), String(2 ** 40));
+});
+
+t.test('a replica that is being added refuses no command for good before it has the level', async (t) => {
+  const founder = { id: 'n1', peer: '127.0.0.1:1' };
+  const cluster = await VirtualCluster.start(t, { hasDisks: true, topology: { replicas: [founder] } });
+  const { router } = await cluster.start('n4', { topology: { replicas: [founder, REPLICAS[3] as object] } });
+  const added = change(cluster, 'n1', add('n4'));
+  const refusals = new Set<string>();
+  await cluster.until('the level', () => {
+    const refusal = admitCall(router, { name: 'lease', level: SUPPORTED_LEVEL });
+    if (refusal !== null) refusals.add(refusal.code);
+    return refusal === null;
+  });
+  t.strictSame([...refusals], ['no_leader']);
+  t.equal(await added, 'ok');
 });
 
 t.test('a leader raises its group once, without a revision', async (t) => {
