@@ -1,7 +1,7 @@
-import { parseGroupId, type GroupId, type ReplicaId } from '../../../../base/brand.js';
+import type { GroupId, ReplicaId } from '../../../../base/brand.js';
 import { KvorumError } from '../../../../base/errors/error.js';
 import type { Prng } from '../../../../base/prng.js';
-import { coreOf, isLeaderless } from '../../../../replica/groups/any-member.js';
+import { isLeaderless } from '../../../../replica/groups/any-member.js';
 import { SUPPORTED_LEVEL } from '../../../../state-machine/supported-level.js';
 import { ClockLimits, RIGHT_MS } from '../../checks/mixed/clocks.js';
 import type { ExpiryRules } from '../../checks/mixed/expiry.js';
@@ -126,12 +126,15 @@ export class Cluster {
     return !this.isSettingUp && !this.isDraining;
   }
 
-  /** True while the leader of a partition of the keyspace is in a write stall. */
-  get isStalled(): boolean {
-    return this.replicas
-      .flatMap(({ served }) => [...(served?.members.values() ?? [])])
-      .filter(({ group }) => parseGroupId(group).keyspace === MIXED_KEYSPACE)
-      .some((member) => !isLeaderless(member) && coreOf(member)?.role === 'leader' && member.isStalled);
+  /** Whether the leader of a key's partition is in a write stall. */
+  isStalled(key: string): boolean {
+    return this.replicas.some(({ served }) => {
+      const keyspace = served?.keyspace(MIXED_KEYSPACE);
+      const partition = keyspace?.partitions?.groups[keyspace.partitions.of(key)] ?? keyspace;
+      const group = partition?.leader()?.isSelf === true ? partition.admin?.status().group : undefined;
+      const member = group === undefined ? undefined : served?.members.get(group);
+      return member !== undefined && !isLeaderless(member) && member.isStalled;
+    });
   }
 
   /** Whether an error message names a damaged block of the group that is beyond repair. */

@@ -51,19 +51,21 @@ export class RegistrationClient implements MixedClient {
 
   /**
    * All owners die. In the healed cluster, no key may then outlast its time to live, whatever outages it has been credited with.
-   * A write stall is the one outage that a healed cluster still has, so the time counts from the last one (kv/LEASES.md).
+   * A write stall is the one outage that a healed cluster still has, so a key's time counts from its partition's last one (kv/LEASES.md).
    */
   async finish(): Promise<void> {
     const { cluster, connection } = this.#parts;
     for (const { life } of this.#alive) life.abort();
-    let sinceMs = cluster.nowMs;
-    for (const owner of [...this.#dead, ...this.#alive].toSorted((one, other) => one.ttlMs - other.ttlMs)) {
+    const owners = [...this.#dead, ...this.#alive].toSorted((one, other) => one.ttlMs - other.ttlMs);
+    const countedFromMs = new Map(owners.map((owner) => [owner, cluster.nowMs]));
+    for (const owner of owners) {
       for (;;) {
         const calledMs = cluster.nowMs;
-        if (cluster.isStalled) sinceMs = calledMs;
+        for (const each of owners) if (cluster.isStalled(each.key)) countedFromMs.set(each, calledMs);
+        const passedMs = calledMs - (countedFromMs.get(owner) ?? 0);
         if (!(await connection.retryUntilDone(() => this.#isPresent(owner)))) break;
-        if (calledMs - sinceMs > owner.ttlMs / (1 - TIME_DRIFT_MAX) + LATE_MS) {
-          const detail = `${owner.key} has ${owner.ttlMs} ms to live, and exists ${Math.round(calledMs - sinceMs)} ms after its owner's death and the last write stall`;
+        if (passedMs > owner.ttlMs / (1 - TIME_DRIFT_MAX) + LATE_MS) {
+          const detail = `${owner.key} has ${owner.ttlMs} ms to live, and exists ${Math.round(passedMs)} ms after its owner's death and the last write stall`;
           throw new Violation('dead-owner-gone', detail);
         }
         await cluster.sleep(POLL_MS);
