@@ -185,7 +185,7 @@ t.test('a full backup and two increments under load, after the loss of all hosts
   t.equal((await connect({ node: urlOf(second), keyspace: 'likes' }).get('a'))?.value, '1');
 });
 
-t.test('a backup of all keyspaces warns if no majority confirms their list', async (t) => {
+t.test('a backup or export of all keyspaces warns if no majority confirms their list', async (t) => {
   const folder = testDirectory(t);
   const keyspaces = { default: { engine: 'semisync', leader: 'n1', writeQuorum: 0, allowAsync: true } };
   const cluster = await startCalmCluster(keyspaces, join(folder, 'data'));
@@ -196,11 +196,12 @@ t.test('a backup of all keyspaces warns if no majority confirms their list', asy
     t.equal(taken.exit, 0, taken.stderr);
     return (JSON.parse(taken.stdout) as { warnings: unknown }).warnings;
   };
-  t.strictSame(await warningsOf('--no-users'), []);
+  const exported = async (): Promise<string> => (await run(['export', '--node', urlOf(cluster)])).stderr;
+  t.strictSame([await warningsOf('--no-users'), await exported()], [[], 'default: 1 keys\n']);
   await Promise.all(cluster.nodes.slice(1).map((node) => node.close()));
-  t.strictSame(await warningsOf('--no-users'), [
-    'The system group has no majority: a keyspace that was created without this replica is not in the backup.',
-  ]);
+  const warning = 'This replica reaches no majority, so a keyspace that was created without it is left out.';
+  t.strictSame(await warningsOf('--no-users'), [warning]);
+  t.equal(await exported(), `warning: ${warning}\ndefault: 1 keys\n`);
   t.strictSame(await warningsOf('--keyspace', 'default'), []);
 });
 

@@ -13,7 +13,7 @@ import { PartLostError } from '../transfer/queued-parts.js';
 import { readEarlier } from '../transfer/earlier-backup.js';
 import { bytesText, Progress } from '../transfer/progress.js';
 import { unfinishedWarnings } from '../transfer/restore-unfinished.js';
-import { takeBackup } from '../transfer/take-backup.js';
+import { LIST_UNCONFIRMED, takeBackup } from '../transfer/take-backup.js';
 import { printJson } from '../output/json.js';
 import { formatTable } from '../output/table.js';
 import { clientCommand, clientOf, wantsJson } from './client-command.js';
@@ -35,9 +35,6 @@ Examples:
 
 const FOLLOWED =
   'An import --follow of 0.5 has not finished: run `kvorum import --finish` after restoring this backup.';
-
-const UNCONFIRMED =
-  'The system group has no majority: a keyspace that was created without this replica is not in the backup.';
 
 /** How often a backup to a file begins, if replicas keep stopping. */
 const ATTEMPTS_MAX = 5;
@@ -88,7 +85,7 @@ async function run(path: string, flags: BackupFlags, command: Command, attempt =
     progress.end();
     const isFollowed = followed.some(({ keyspace }) => names.length === 0 || names.includes(keyspace));
     const warnings = [
-      ...(isListCurrent || names.length > 0 ? [] : [UNCONFIRMED]),
+      ...(isListCurrent || names.length > 0 ? [] : [LIST_UNCONFIRMED]),
       ...warningsOf(head, users),
       ...unfinishedWarnings(parts),
       ...lateWarnings(late),

@@ -15,6 +15,8 @@ import { itemsOf, recordsIn, stateOf, wasDeleted } from '../../replica/control/o
 import { SYSTEM_GROUP } from '../../replica/control/metadata/records.js';
 import { visible } from '../output/visible.js';
 import { atOption, isArchive, refuseTime, withSources } from '../transfer/archive/archived-backup.js';
+import { LIST_UNCONFIRMED, settingsOf } from '../transfer/take-backup.js';
+import type { KvorumClient } from '../../client/client.js';
 import { exportBackup, exportCluster, type ExportedPage } from '../transfer/export-source.js';
 import { exportedGroups } from '../transfer/exported-groups.js';
 import { EXPORTED_UNFINISHED, isMarkerItem } from '../transfer/follow/legacy/marks.js';
@@ -75,6 +77,7 @@ async function run(sources: readonly string[], flags: ExportFlags, command: Comm
   const [first] = sources;
   if (!sources.some(isArchive)) refuseTime(at, first);
   if (first === undefined) {
+    if (keyspace === undefined) await confirmKeyspaces(clientOf(command));
     if (format !== 'jsonl') return await exportRdb(clientOf(command), format, keyspace, prefix);
     return await exportPages(exportCluster(clientOf(command), keyspace === undefined ? [] : [keyspace]), flags);
   }
@@ -87,6 +90,13 @@ async function run(sources: readonly string[], flags: ExportFlags, command: Comm
   const warn = (warning: string): void => void process.stderr.write(`warning: ${visible(warning)}\n`);
   const wanted = { at, keyspaces: keyspace === undefined ? [] : [keyspace], isForRestore: false, warn };
   await withSources(sources, wanted, (files) => exportPages(exportBackup(files, keyspace), flags));
+}
+
+/** Lets the replica learn of all keyspaces that have been created, or warns. Reading its settings makes it catch up. */
+async function confirmKeyspaces(client: KvorumClient): Promise<void> {
+  await client.status(); // Outside the retries, a wrong address fails at once.
+  const { access } = await settingsOf(client);
+  if (access?.current === false) process.stderr.write(`warning: ${LIST_UNCONFIRMED}\n`);
 }
 
 /** Whether the source is a file or pipe. A missing path is treated as a directory, whose reader reports it. */
