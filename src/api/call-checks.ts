@@ -15,8 +15,8 @@ export interface CallRefusal {
 const NOT_BOOTSTRAPPED: CallRefusal = { code: 'no_leader', detail: 'The cluster has not formed yet' };
 
 /**
- * True while the replica's level is not yet the cluster's: before the bootstrap, and while a replica that was just added
- * catches up. Other writes wait for a leader at such a time.
+ * True while the replica's level is not yet the cluster's: before the bootstrap, and until a replica that was just added
+ * has taken that level. Other writes wait for a leader at such a time.
  */
 export function isBootstrapping(router: Router): boolean {
   const { current = 0, highestKnown = 0 } = router.featureLevel ?? {};
