@@ -6,7 +6,7 @@ import { parseInfo } from '../../src/cli/transfer/redis.js';
 import { run } from '../cli/program.js';
 import { startRedis8, startRedisServer, startReferenceRedis, startValkeyServer } from '../fixtures/redis-server.js';
 import { retryUntil } from '../fixtures/until.js';
-import { arrived, AT_ONCE, failure, inSync, moveFrom, say, sourceOf } from './following.js';
+import { arrived, AT_ONCE, failure, inSync, moveFrom, refusal, say, sourceOf } from './following.js';
 
 const FULL = ['--maxmemory', '16mb', '--maxmemory-policy', 'allkeys-lru', '--latency-tracking', 'no'];
 
@@ -153,13 +153,15 @@ t.test('a full cache loses no key to a dry run, an import, a comparison or a bac
       .sadd(`s${at}`, ids)
       .exec();
   }
-  await retryUntil('the query buffer shrinks', async () => (await stat(redis, 'mem_clients_normal')) < 100_000);
+  // CLIENT INFO is current, whereas `mem_clients_normal` may predate the large value.
+  const clientBytes = async () => Number(/tot-mem=(\d+)/.exec(await redis.client('INFO'))?.[1]);
+  await retryUntil('the query buffer shrinks', async () => (await clientBytes()) < 100_000);
   await redis.config('SET', 'maxmemory', (await stat(redis, 'used_memory')) + 400_000);
   t.matchStrict(await cli('import', url, '--follow', '--dry-run'), {
     exit: 2,
     stderr: /--askpass CONFIG SET repl-backlog-size \d+\n/,
   });
-  t.matchStrict(await failure(follow()), /^2[^]*would make it evict/);
+  t.matchStrict(await refusal(follow()), /^2[^]*would make it evict/);
   t.hasStrict(await cli('import', url), { exit: 0 });
   t.matchStrict(await cli('import', url, '--verify'), { exit: 0, stdout: /^204 keys are equal/ });
   t.strictSame([await stat(redis, 'evicted_keys'), await stat(redis, 'sync_full')], [0, 0]);
@@ -183,11 +185,11 @@ t.test('a key that does not fit stops --follow before its first write, unless it
   const exclude = ['--exclude', 'big:*'];
   await say(redis, 'SET a 1; SETRANGE big:1 9000000 x');
   await client.put('mine', '1');
-  t.matchStrict(await failure(follow('--overwrite')), /^2[^]*big:1[^]*--exclude/);
+  t.matchStrict(await refusal(follow('--overwrite')), /^2[^]*big:1[^]*--exclude/);
   t.strictSame([(await client.get('mine'))?.value, await client.count()], ['1', 1]);
   await (await inSync(follow('--overwrite', ...exclude))).kill();
   await say(redis, 'APPEND big:1 y; MSET big:2 1 b 2; RENAME a big:3');
-  t.matchStrict(await failure(follow()), /^2[^]*another --exclude/);
+  t.matchStrict(await refusal(follow()), /^2[^]*another --exclude/);
   const importer = await inSync(follow(...exclude));
   importer.signal('SIGINT');
   t.equal(await importer.ended(), 0);
@@ -276,6 +278,6 @@ t.test('a later database that has keys stops the dry run, and the run before its
   await cli('import', url);
   await say(redis, 'SELECT 0; SET a 1');
   t.matchStrict(await cli('import', url, '--follow', '--dry-run'), { exit: 2, stderr: /default\.1 has keys/ });
-  t.matchStrict(await failure(follow()), /^2[^]*default\.1 has keys/);
+  t.matchStrict(await refusal(follow()), /^2[^]*default\.1 has keys/);
   t.matchStrict(await cli('import', '--finish'), { stdout: /^no import is unfinished/ });
 });

@@ -1,6 +1,6 @@
 import t from 'tap';
 import { startReferenceRedis } from '../fixtures/redis-server.js';
-import { arrived, AT_ONCE, failure, inSync, moveFrom, say, sourceOf } from './following.js';
+import { arrived, AT_ONCE, failure, inSync, moveFrom, refusal, say, sourceOf } from './following.js';
 
 t.test('after writes of others the importer neither continues nor deletes, except with --overwrite', async (t) => {
   const [redis, url] = await sourceOf(t, startReferenceRedis, AT_ONCE);
@@ -11,7 +11,7 @@ t.test('after writes of others the importer neither continues nor deletes, excep
   await killed.kill();
   await say(redis, 'INCR a; RPUSH l job');
   t.matchStrict(await cli('import', url), { exit: 0 });
-  t.matchStrict(await failure(follow()), /^2[^]*changed by another client[^]*--overwrite/);
+  t.matchStrict(await refusal(follow()), /^2[^]*changed by another client[^]*--overwrite/);
   await finish(await inSync(follow('--overwrite')));
 
   await client.deleteRange({ all: true });

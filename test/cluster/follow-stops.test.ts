@@ -2,23 +2,23 @@ import { once } from 'node:events';
 import { createServer, type AddressInfo, type Socket } from 'node:net';
 import t from 'tap';
 import { startValkeyServer } from '../fixtures/redis-server.js';
-import { arrived, AT_ONCE, failure, inSync, moveFrom, say, sourceOf } from './following.js';
+import { arrived, AT_ONCE, failure, inSync, moveFrom, refusal, say, sourceOf } from './following.js';
 
 t.test('it stops at a denied PSYNC, at keys of others, and at a command that fails', async (t) => {
   const [redis, url] = await sourceOf(t, startValkeyServer, [...AT_ONCE, '--enable-debug-command', 'local']);
   const { cli, client, follow } = await moveFrom(t, url);
   await client.put('mine', '1');
   await say(redis, 'SET a 1; ACL SETUSER default -psync');
-  t.matchStrict(await failure(follow()), /^[1-9][^]*refuses PSYNC[^]*without --follow/);
+  t.matchStrict(await refusal(follow()), /^[1-9][^]*refuses PSYNC[^]*without --follow/);
   await say(redis, 'ACL SETUSER default +psync');
-  t.matchStrict(await failure(follow()), /^2[^]*has keys[^]*--overwrite[^]*cannot keep the cluster equal/);
+  t.matchStrict(await refusal(follow()), /^2[^]*has keys[^]*--overwrite[^]*cannot keep the cluster equal/);
   t.equal(await client.count(), 1, 'nothing was written');
   const importer = await inSync(follow('--overwrite'));
   t.equal(await client.get('mine'), null);
   await client.put('a', 'text');
   await redis.incr('a');
   t.matchStrict(await failure(importer), /^2[^]*INCR on the key a, which failed here/);
-  t.matchStrict(await failure(follow()), /^2[^]*cannot be continued/);
+  t.matchStrict(await refusal(follow()), /^2[^]*cannot be continued/);
   t.matchStrict(await cli('import', '--finish'), { exit: 2, stderr: /parts of transactions may be missing/ });
   await client.delete('a');
   const again = await inSync(follow());

@@ -90,6 +90,15 @@ export async function failure(importer: Server): Promise<string> {
   return `${await importer.ended()} ${importer.stderr}`;
 }
 
+/** Like `failure`, for an importer that must not begin. One that does is killed, since it would follow for ever. */
+export async function refusal(importer: Server): Promise<string> {
+  await inSync(importer).then(
+    () => importer.kill(),
+    () => undefined,
+  );
+  return await failure(importer);
+}
+
 export async function arrived(client: KvorumClient, key: string): Promise<void> {
   await retryUntil(`${key} arrives`, async () => (await client.get(key)) ?? undefined);
 }

@@ -17,7 +17,7 @@ import { ChunkBuilder } from '../../src/kv/collections/chunk.js';
 import { KvStateMachine } from '../../src/state-machine/index.js';
 import { run, Server } from '../cli/program.js';
 import { TestCluster } from '../cluster/test-cluster.js';
-import { arrived, AT_ONCE, failure, inSync, moveFrom, say, sourceOf } from '../cluster/following.js';
+import { arrived, AT_ONCE, failure, inSync, moveFrom, refusal, say, sourceOf } from '../cluster/following.js';
 import { startReferenceRedis } from '../fixtures/redis-server.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { retryUntil } from '../fixtures/until.js';
@@ -92,7 +92,7 @@ t.test(
     const { checkEnd, cli, ended, follow, redis } = await following(t);
     await say(redis, 'MULTI; INCR near; SET m 1 EX 800; MOVE m 1; SELECT 1; INCR m; SET p 1 PX 500; PERSIST p; EXEC');
     await t.rejects(ended, { message: /^killed$/ });
-    t.matchStrict(await failure(follow()), /^2[^]*of 0.5 has not finished/);
+    t.matchStrict(await refusal(follow()), /^2[^]*of 0.5 has not finished/);
     t.matchStrict(await cli('doctor'), { exit: 9, stdout: /import_unfinished/ });
     t.matchStrict(await cli('export', '--format', 'rdb'), { exit: 2, stderr: /left out: the true expiries/ });
     const directory = testDirectory(t);
