@@ -4,6 +4,7 @@ import { lagMsOf, lagOf, timeOf } from '../../../../kv/batch-time.js';
 import type { Command } from '../../../../kv/types.js';
 import { SYSTEM_GROUP } from '../../../../replica/control/metadata/records.js';
 import { decodeBatch } from '../../../../state-machine/index.js';
+import type { StoredRecord } from '../../../../storage/wal/unit-encoder.js';
 import { unlessDamaged } from '../../world/damaged-reads.js';
 import { partitionOfGroup } from '../../world/group-names.js';
 import { Violation, type Observer, type SimProcess } from '../../world/types.js';
@@ -23,6 +24,8 @@ interface Step {
   /** The true times at which the last of its known requests first reached a replica, and at which it was first applied. */
   readonly invokedMs: number;
   readonly appliedMs: number;
+  /** The true time at which a log first held the entry. A leader that fails may leave it uncommitted for long. */
+  readonly loggedMs: number;
   /** The leader's timestamp; 0 if it has none. */
   readonly stampMs: number;
   /** The latest cluster time that any replica had shown by then, or the timestamp if that has run on. No client had an acknowledgement before. */
@@ -41,6 +44,16 @@ function generationOf(group: string): number {
   return Number(created) * 1024 + Number(partitions);
 }
 
+function entryKey(log: GroupId, { index, term }: Pick<Entry, 'index' | 'term'>): string {
+  return `${sharedGroupId(log)} ${index}@${term}`;
+}
+
+/** Whether the groups belong to one creation of a keyspace, and `group` is from before the split that made `child`. */
+function precedesSplit(group: string, child: string): boolean {
+  const creationOf = (name: string): string | undefined => /^[^~/]*(?:~\d+)?/.exec(name)?.[0].replace(/~0$/, '');
+  return creationOf(group) === creationOf(child) && generationOf(group) < generationOf(child);
+}
+
 /**
  * Records every committed state of each partition with a leader, without the archive's help. The replicas' clocks
  * differ, so an entry has a range of cluster times, which is as wide as their disagreement.
@@ -55,6 +68,9 @@ export class PartitionHistories implements Observer {
   /** By group and index. */
   readonly #groups = new Map<string, Map<number, Step>>();
   readonly #invoked = new Map<string, number>();
+  readonly #loggedMs = new Map<string, number>();
+  /** The `latestMs` of the groups before a split, by child. A child's chain counts from the last batch of theirs. */
+  readonly #inheritedMs = new Map<string, number>();
   /** The readings of cluster time that no later one is below. */
   readonly #lows: { readonly atMs: number; readonly shownMs: number }[] = [];
 
@@ -66,6 +82,13 @@ export class PartitionHistories implements Observer {
   onWrite(command: Command): void {
     const key = sessionKey(command);
     if (key !== '' && !this.#invoked.has(key)) this.#invoked.set(key, this.#nowMs());
+  }
+
+  onDurable(_process: SimProcess, records: readonly StoredRecord[]): void {
+    for (const record of records) {
+      const key = record.kind === 'entry' ? entryKey(record.group, record.entry) : null;
+      if (key !== null && !this.#loggedMs.has(key)) this.#loggedMs.set(key, this.#nowMs());
+    }
   }
 
   onTurn({ served }: SimProcess): void {
@@ -80,7 +103,7 @@ export class PartitionHistories implements Observer {
     this.#lows.push({ atMs: this.#nowMs(), shownMs });
   }
 
-  onApplied(process: SimProcess, log: GroupId, { index, kind, payload }: Entry): void {
+  onApplied(process: SimProcess, log: GroupId, { index, kind, payload, term }: Entry): void {
     const member = process.memberOf(partitionOfGroup(log));
     if (log === SYSTEM_GROUP || member === null || !('appliedIndex' in member)) return;
     const steps = this.#groups.get(sharedGroupId(log)) ?? new Map<number, Step>();
@@ -104,13 +127,26 @@ export class PartitionHistories implements Observer {
         digest: null,
         invokedMs: Math.max(-1, ...commands.map((command) => this.#invoked.get(sessionKey(command)) ?? -1)),
         appliedMs: this.#nowMs(),
+        loggedMs: this.#loggedMs.get(entryKey(log, { index, term })) ?? this.#nowMs(),
         stampMs,
-        latestMs: Math.max(this.latestMs, ranOnMs) + lagMs * LAG_ERROR,
+        latestMs: Math.max(this.latestMs, ranOnMs, this.#inheritedBy(sharedGroupId(log))) + lagMs * LAG_ERROR,
         isDated: stampMs > 0 || member.revision > 0,
       };
       steps.set(index, step);
     }
     step.digest ??= unlessDamaged(process.disk, () => member.digest());
+  }
+
+  #inheritedBy(child: string): number {
+    let inheritedMs = this.#inheritedMs.get(child);
+    if (inheritedMs === undefined) {
+      const before = [...this.#groups.keys()].filter((group) => precedesSplit(group, child));
+      inheritedMs = before
+        .flatMap((group) => this.#stepsOf(group))
+        .reduce((ms, step) => Math.max(ms, step.latestMs), 0);
+      this.#inheritedMs.set(child, inheritedMs);
+    }
+    return inheritedMs;
   }
 
   /** The earliest cluster time that any replica has shown since a true time. */
@@ -161,7 +197,7 @@ export class PartitionHistories implements Observer {
     if (equal.length === 0)
       throw new Violation('restore-committed', `${group} never had the state restored at ${atMs}`);
     const needed = steps.findLast((step) => this.#isBefore(step, atMs));
-    const future = steps.find((step) => step.isDated && (step.appliedMs > passedMs || this.#isAfter(step, atMs)));
+    const future = steps.find((step) => step.isDated && (step.loggedMs > passedMs || this.#isAfter(step, atMs)));
     if (equal.some((index) => index >= (needed?.index ?? 0) && index < (future?.index ?? Infinity))) return;
     const restored = `${group} is restored at ${atMs} as after entry ${equal.join(' or ')}`;
     if (needed !== undefined && equal.every((index) => index < needed.index))

@@ -6,6 +6,7 @@ import { BatchBuilder } from '../../../../../../src/kv/batch-builder.js';
 import { withTime } from '../../../../../../src/kv/batch-time.js';
 import { PartitionHistories } from '../../../../../../src/lab/sim/checks/archive/histories.js';
 import type { SimProcess, Violation } from '../../../../../../src/lab/sim/world/types.js';
+import type { StoredRecord } from '../../../../../../src/storage/wal/unit-encoder.js';
 
 const GROUP = 'app/0';
 
@@ -22,7 +23,7 @@ function recorded() {
     () => [process],
   );
   /** Applies a write with a timestamp, or else an entry without commands. */
-  const apply = (trueMs: number, shownMs: number, stampMs?: number): void => {
+  const apply = (trueMs: number, shownMs: number, stampMs?: number, group = GROUP): void => {
     const index = state.index + 1;
     Object.assign(state, { trueMs, shownMs, index, revision: state.revision + Number(stampMs !== undefined) });
     const builder = new BatchBuilder(true);
@@ -31,7 +32,14 @@ function recorded() {
       stampMs === undefined
         ? { kind: 'noop', payload: new Uint8Array() }
         : { kind: 'commands', payload: withTime(builder.take(), stampMs) };
-    histories.onApplied(process, GROUP as GroupId, { index, ...content } as Entry);
+    histories.onApplied(process, group as GroupId, { index, term: 1, ...content } as Entry);
+  };
+  /** Makes the next index durable. */
+  const log = (trueMs: number, term: number): void => {
+    state.trueMs = trueMs;
+    histories.onDurable(process, [
+      { kind: 'entry', group: GROUP, entry: { index: state.index + 1, term } } as StoredRecord,
+    ]);
   };
   /** The invariant that a restore of the state after `index` violates. */
   const restore = (index: number, atMs: number, passedMs = Infinity) => {
@@ -42,7 +50,7 @@ function recorded() {
       return (error as Violation).invariant;
     }
   };
-  return { apply, restore };
+  return { apply, histories, log, restore };
 }
 
 t.test('a write is due at its timestamp only as far as a pause of the cluster time explains it', (t) => {
@@ -69,5 +77,35 @@ t.test('a keyspace may be restored empty before its creation, but never with a w
   apply(5002, 15_002, 15_002);
   t.equal(restore(2, 11_000, 4000), null);
   t.equal(restore(3, 11_000, 4000), 'restore-not-later');
+  t.end();
+});
+
+t.test('a restore may have a write that was logged before its moment and committed after it', (t) => {
+  for (const [loggedMs, term, violated] of [
+    [100, 1, null],
+    [4500, 1, 'restore-not-later'],
+    [100, 2, 'restore-not-later'],
+  ] as const) {
+    const { apply, log, restore } = recorded();
+    apply(0, 10_000, 10_000);
+    log(loggedMs, term);
+    apply(6000, 16_000, 10_100);
+    t.equal(restore(2, 14_000, 4000), violated, `logged at ${loggedMs} in term ${term}`);
+  }
+  t.end();
+});
+
+t.test('the writes after a split are due no earlier than the last batch before it', (t) => {
+  const afterSplitOf = (parent: string) => {
+    const { apply, histories } = recorded();
+    apply(0, 10_000, 10_000, parent);
+    apply(500, 10_000, 10_500, parent);
+    apply(550, 10_050, undefined, 'app~7x2/0');
+    apply(600, 10_100, 10_100, 'app~7x2/0');
+    return (atMs: number) => () => histories.checkChoice([parent], atMs, []);
+  };
+  t.doesNotThrow(afterSplitOf('app~7/0')(10_400));
+  t.throws(afterSplitOf('app~7/0')(10_510), /lacks the writes of app~7x2\/0/);
+  t.throws(afterSplitOf('app~3/0')(10_400), /lacks the writes of app~7x2\/0/, 'a dropped keyspace is no parent');
   t.end();
 });
