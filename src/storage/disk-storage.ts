@@ -512,8 +512,7 @@ class DiskStorage implements Storage {
     this.#opened.damage.clear(group);
     if (this.#closed) return;
     // Drop the log first: a compacted log without its checkpoint would look like corruption.
-    this.log.forget(group);
-    await new Promise<void>((resolve) => this.log.append([], true, resolve));
+    await new Promise<void>((resolve) => this.log.forget(group, resolve));
     const { checkpoints } = this.#opened;
     try {
       checkpoints.remove(group);

@@ -80,8 +80,6 @@ export interface Log {
    * it.
    */
   cut(group: GroupId, index: LogIndex, term: Term): void;
-  /** Compacts away all entries of a dropped group, including the logs of its origins. */
-  forget(group: GroupId): void;
   /** Milliseconds for which the current fsync has been running; 0 if none is, even while waiting for disk space. */
   stalledMs(): number;
   /** The number and the total duration of the appends' fsyncs so far; absent without a disk. */

@@ -81,6 +81,11 @@ export class SealedSegments {
     return highestIndex;
   }
 
+  /** The highest index of `group` in any segment; 0 if none. */
+  highestOf(group: GroupId): number {
+    return this.#segments.reduce((index, { highest }) => Math.max(index, highest.get(group) ?? 0), 0);
+  }
+
   get removing(): boolean {
     return this.#removing;
   }

@@ -1,5 +1,5 @@
 import { assert } from '../../base/assert.js';
-import type { GroupId, LogIndex, Term } from '../../base/brand.js';
+import { logIndex, type GroupId, type LogIndex, type Term } from '../../base/brand.js';
 import { systemClock, type Clock } from '../../base/clock.js';
 import { KvorumError } from '../../base/errors/error.js';
 import { isError } from '../../base/errors/is-error.js';
@@ -181,8 +181,23 @@ export class SegmentedLog implements Log {
     this.#enqueue({ records: [{ kind: 'cut', group, index, term }], sync: true, done });
   }
 
-  forget(group: GroupId): void {
-    for (const { index, log, term } of this.#groups.endsOf(group)) this.cut(log, index, term);
+  /** Compacts away all entries of a dropped group, including the logs of its origins. Calls `done` once that is durable. */
+  forget(group: GroupId, done: () => void): void {
+    // The end of a log is known only once its queued entries are written.
+    this.append([], false, () => {
+      const ends = this.#groups.endsOf(group).map(({ index, log, term }) => {
+        // Entries that were overwritten may lie beyond the end, and would keep their segments for ever.
+        const highest = logIndex(Math.max(index, this.#highest.get(log) ?? 0, this.#old.highestOf(log)));
+        this.cut(log, highest, term);
+        return { log, highest };
+      });
+      this.append([], true, () => {
+        // A log that starts at an unsynced checkpoint record has needed no cut.
+        for (const { log, highest } of ends) this.#groups.markDurable(log, highest);
+        void this.#removeSegments();
+        done();
+      });
+    });
   }
 
   /** Voids the logs and the hard state of a group. Calls `done` once that is durable, before later appends complete. */

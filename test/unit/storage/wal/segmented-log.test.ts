@@ -265,6 +265,50 @@ t.test(
   },
 );
 
+const OVERWRITE: LogRecord = { kind: 'entry', group: OTHER, entry: entry(2, 'of a later term', 2) };
+
+/** What the log of a group with three entries gets before the group is dropped. */
+const BEFORE_DROP: Readonly<Record<string, (log: Log) => unknown>> = {
+  'an entry in the queue': (log) => {
+    void append(log, [hardState(1)]);
+    void append(log, [entryRecord(4, 'queued', OTHER)]);
+  },
+  'an overwritten suffix': (log) => append(log, [OVERWRITE]),
+  'a move back to another history': (log) =>
+    append(log, [{ kind: 'checkpoint', group: OTHER, index: logIndex(1), term: term(2), replaces: true }]),
+  'an unsynced checkpoint record': (log) =>
+    append(log, [{ kind: 'checkpoint', group: OTHER, index: logIndex(9), term: term(2) }], false),
+};
+
+for (const [name, prepare] of Object.entries(BEFORE_DROP)) {
+  for (const isSealed of [false, true]) {
+    t.test(
+      `a dropped group keeps no entry and no ${isSealed ? 'sealed' : 'active'} segment after ${name}`,
+      async (t) => {
+        const fs = new SimulatedFileSystem();
+        const log = openOn(fs, { segmentBytes: 2048 });
+        let last = 0;
+        const roll = async (): Promise<void> => {
+          for (let left = 20; left > 0; left--) await append(log, [entryRecord(++last, filler(200, last))]);
+        };
+        await append(
+          log,
+          [1, 2, 3].map((index) => entryRecord(index, 'old', OTHER)),
+        );
+        if (isSealed) await roll();
+        const prepared = prepare(log);
+        if (prepared !== undefined) await prepared;
+        await new Promise<void>((resolve) => log.forget(OTHER, resolve));
+        t.strictSame(indexes(openOn(fs.crash({ survives: () => false })), OTHER), []);
+        await roll();
+        log.cut(GROUP, logIndex(last), term(1));
+        await log.close();
+        t.equal(segments(fs).length, 1);
+      },
+    );
+  }
+}
+
 t.test('a checkpoint record voids a log that is behind it or contradicts it', async (t) => {
   const fs = new SimulatedFileSystem();
   const log = openOn(fs);
