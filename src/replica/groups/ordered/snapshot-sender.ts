@@ -139,11 +139,15 @@ export class SnapshotSender<Extra extends object = object> {
     }
   }
 
-  /** Probes a silent stream whose first chunk is acknowledged: repeating that chunk would restart the stream. */
+  /**
+   * Probes a silent stream. A receiver that lacks the first chunk refuses the probe, which ends the stream: its engine
+   * drops chunks while it adopts the previous snapshot.
+   */
   #probe(stream: ChunkStream<Chunk<Extra>, Snapshot<Extra>>, nowMs: number): void {
-    const { acked, ended, progressMs, source, to, unacked } = stream;
+    const { ended, progressMs, source, to, unacked } = stream;
     const newest = unacked.at(-1);
-    if (newest === undefined || acked < 0 || this.#options.answersProbes?.(to) !== true) return;
+    // A probe for the first chunk would restart the stream.
+    if (newest === undefined || newest.position === 0 || this.#options.answersProbes?.(to) !== true) return;
     // A probe that arrives after the installation would make the receiver discard its history again.
     if (ended && 'replaces' in newest.chunk && newest.chunk.replaces === true) return;
     if (nowMs - progressMs < Math.max(PROBE_MS, 2 * (source.probedMs - progressMs))) return;

@@ -145,6 +145,45 @@ for (const [name, strike] of Object.entries(LINK_FAULTS)) {
   });
 }
 
+/** A link can drop the first window, and so does an engine that is still adopting the previous snapshot. */
+const FIRST_WINDOW_FAULTS: typeof LINK_FAULTS = {
+  ...LINK_FAULTS,
+  'a gap and a lost acknowledgement': ({ answers, chunks, receiver }) => {
+    for (const chunk of chunks.splice(0).slice(0, 1)) receiver.onChunk(chunk);
+    answers.length = 0;
+  },
+};
+
+for (const [name, ends] of [
+  ['a lost window', [false, true]],
+  ['lost acknowledgements', [true]],
+  ['a gap and a lost acknowledgement', [true]],
+] as const) {
+  t.test(`a stream does not stall at its start after ${name}`, async (t) => {
+    const bench = new Bench(await filled(9, 3000));
+    bench.sender.start(N2, term(1), {});
+    FIRST_WINDOW_FAULTS[name]?.(bench);
+    bench.sender.check(term(1), (bench.nowMs = 100));
+    await bench.deliver();
+    if (!ends[0]) bench.sender.start(N2, term(1), {}); // As the engine does after a failure.
+    bench.sender.check(term(1), (bench.nowMs = 200));
+    await bench.deliver();
+    t.equal(bench.installed, 1);
+    t.strictSame(
+      bench.steps,
+      ends.map((ok) => ({ type: 'snapshotSent', peer: N2, index: 9, ok })),
+    );
+  });
+}
+
+t.test('probes behind a slow first window do not restart the stream', async (t) => {
+  const bench = new Bench(await filled(9, 3000));
+  bench.sender.start(N2, term(1), {});
+  for (; bench.nowMs < 5000; bench.nowMs += 50) bench.sender.check(term(1), bench.nowMs);
+  await bench.deliver();
+  t.strictSame([bench.installed, bench.aborted], [1, 0]);
+});
+
 t.test('a lost last chunk is sent again, unless the snapshot replaces a history', async (t) => {
   for (const replaces of [false, true]) {
     const bench = new Bench(await filled(9, 10));
