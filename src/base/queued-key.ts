@@ -5,3 +5,6 @@ export const QUEUED_DIGITS = 16;
 export function queuedKey(prefix: string, revision: number): string {
   return prefix + String(revision).padStart(QUEUED_DIGITS, '0');
 }
+
+/** The mark before the revision in the key of a queued lease, which sorts after the random names of other leases. */
+export const QUEUED_MARK = '~';

@@ -70,6 +70,12 @@ export function historyText({ cluster, created }: History): string {
   return `${cluster ?? ''}.${created}`;
 }
 
+/** Parses the result of `historyText`. Returns null for any other text. */
+export function parseHistory(text: string): History | null {
+  const [, cluster, created] = /^([0-9a-f]*)\.(\d{1,15})$/.exec(text) ?? [];
+  return cluster === undefined ? null : { cluster: cluster === '' ? null : cluster, created: Number(created) };
+}
+
 export function labelName(keyspace: string, { hashSeed, history, isSplit, partitions }: Label): string {
   const layout = `${isSplit ? 'x' : ''}${partitions}${hashSeed === undefined ? '' : `.${hashSeed}`}`;
   return `${keyspace}@${historyText(history)}.${layout}`;

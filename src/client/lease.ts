@@ -1,6 +1,6 @@
 import { KvorumError, isKvorumError, toKvorumError } from '../base/errors/error.js';
 import { onAbort } from '../base/on-abort.js';
-import { queuedKey } from '../base/queued-key.js';
+import { QUEUED_MARK, queuedKey } from '../base/queued-key.js';
 import { TIME_DRIFT_MAX } from '../base/time-drift.js';
 import { toBytes, type Bytes } from './bytes.js';
 import {
@@ -22,9 +22,6 @@ const RENEWAL_MS_MAX = 5000;
 const ATTEMPT_MS_MAX = 10_000;
 /** The timeout of a renewal for a lease that is lost, at least: two attempts at different replicas. */
 const LOST_ATTEMPT_MS_MIN = 1000;
-
-/** The mark before the revision in the key of a queued lease, which sorts after the random names of other leases. */
-export const QUEUED_MARK = '~';
 
 /** The clients that have created a lease. Their cluster has the feature level, even if a replica that starts does not know that yet. */
 const leasing = new WeakSet<LockContext>();
@@ -64,6 +61,8 @@ export class Lease implements HeldLease, AsyncDisposable {
   #token = 0;
   /** The key's latest known revision; null until the key is known to exist. */
   #revision: number | null = null;
+  /** The history that created the key. Revisions repeat in another, where the same key can be another owner's. */
+  #history: string | undefined;
   #validUntilMs = 0;
   #writeMs = 0;
   #failures = 0;
@@ -112,7 +111,9 @@ export class Lease implements HeldLease, AsyncDisposable {
   }
 
   get renewal(): Renewal | null {
-    return this.#request && { key: this.storedKey, revision: this.#revision ?? 0, ttlMs: this.#options.ttlMs };
+    // A registration excludes nobody, and outlasts a recovery, which keeps its key but begins a new history.
+    const history = this.#isRegistration ? undefined : this.#history;
+    return this.#request && { key: this.storedKey, revision: this.#revision ?? 0, ttlMs: this.#options.ttlMs, history };
   }
 
   get deadlineMs(): number {
@@ -179,8 +180,9 @@ export class Lease implements HeldLease, AsyncDisposable {
       sentMs ??= clock.monotonicMs();
     };
     try {
-      const { result, revision } = await store.lease(request, onSending);
+      const { history, result, revision } = await store.lease(request, onSending);
       leasing.add(this.#context);
+      this.#history = history;
       this.#hasReplaced = result === 'replaced';
       if (request.isQueued) this.key = queuedKey(request.key as string, revision);
       this.#token = this.#revision = revision;
@@ -221,7 +223,12 @@ export class Lease implements HeldLease, AsyncDisposable {
       const condition = this.#revision === null ? { ifAbsent: true } : { ifRevision: this.#revision };
       const limit = this.#validUntilMs > 0 && { timeoutMs: this.attemptMs };
       try {
-        const { revision } = await store.put(this.key, value, { ttlMs, ...condition, ...limit });
+        const { revision } = await store.put(this.key, value, {
+          ttlMs,
+          history: this.#history,
+          ...condition,
+          ...limit,
+        });
         this.#token ||= revision;
         this.#revision = revision;
         return this.onRenewed(sentMs);
@@ -340,7 +347,10 @@ export class Lease implements HeldLease, AsyncDisposable {
         if (this.#isRegistration) return;
         await this.#lease(this.#request);
       }
-      await store.delete(this.storedKey, this.#isRegistration ? { ifRevision: this.#token } : {});
+      await store.delete(this.storedKey, {
+        history: this.#history,
+        ...(this.#isRegistration && { ifRevision: this.#token }),
+      });
       this.#options.onDeleted?.(this.key);
     } catch (error) {
       if (!isTransient(this.#context, error) || clock.monotonicMs() >= untilMs) return;

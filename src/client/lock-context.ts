@@ -37,13 +37,19 @@ export interface LeaseRequest {
   readonly isQueued: boolean;
 }
 
-export interface Leased {
+/** Confines a write to the history of a keyspace. In any other, it fails with `causal_history_lost`. */
+export interface InHistory {
+  readonly history?: string | undefined;
+}
+
+/** A lease that was created. Replicas of 0.8 name no history. */
+export interface Leased extends InHistory {
   readonly revision: number;
   /** `replaced` if the key existed. */
   readonly result?: string;
 }
 
-export interface Renewal {
+export interface Renewal extends InHistory {
   readonly key: Bytes;
   readonly revision: number;
   readonly ttlMs: number;
@@ -67,7 +73,7 @@ export interface LockStore {
   put(
     key: string,
     value: Bytes,
-    options: {
+    options: InHistory & {
       readonly ttlMs: number;
       readonly ifAbsent?: boolean;
       readonly ifRevision?: number;
@@ -76,7 +82,7 @@ export interface LockStore {
   ): Promise<{ readonly revision: number }>;
   get(key: Bytes, options: Read): Promise<LockItem | null>;
   mget(keys: readonly Bytes[], options: Read): Promise<readonly (LockItem | null)[]>;
-  delete(key: Bytes, options: { readonly ifRevision?: number }): Promise<unknown>;
+  delete(key: Bytes, options: InHistory & { readonly ifRevision?: number }): Promise<unknown>;
   entries(options: Read & LockRange): AsyncIterable<LockItem>;
   watch(options: LockWatchOptions): LockWatch;
 }
@@ -113,6 +119,12 @@ export interface LockContext {
   uniqueName(): string;
   /** Whether a replica has ever answered the client. Until then a failed connection is taken for a wrong address. */
   hadContact(): boolean;
+}
+
+/** The histories of a batch of renewals, joined by commas; undefined if none has one. */
+export function historiesOf(renewals: readonly Renewal[]): string | undefined {
+  const histories = new Set(renewals.flatMap(({ history }) => history ?? []));
+  return histories.size === 0 ? undefined : [...histories].join(',');
 }
 
 export function systemLockContext(

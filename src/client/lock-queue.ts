@@ -2,9 +2,9 @@
  * The queue of a lock: the keys under its prefix, in the order of their tokens. Queued keys sort in that order, so one
  * read finds a neighbour. The random keys of clients before 0.8 sort before them, and are listed.
  */
-import { QUEUED_DIGITS } from '../base/queued-key.js';
+import { QUEUED_DIGITS, QUEUED_MARK } from '../base/queued-key.js';
 import { Scope } from './abort.js';
-import { QUEUED_MARK, type Lease } from './lease.js';
+import type { Lease } from './lease.js';
 import { perContext, type LockContext, type LockItem, type LockRange, type LockStore } from './lock-context.js';
 
 /** How often the first of a client's waiters for a lock reads its predecessor, in case its watch is at a hung replica. */

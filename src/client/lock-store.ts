@@ -5,9 +5,16 @@ import { toWriteResult } from './answers.js';
 import { bytesMember, percentEncode, toBytes, type Bytes } from './bytes.js';
 import { CallSlots, type Session, type WriterId } from './call-slots.js';
 import type { KeyPrefix } from './key-prefix.js';
-import type { Leased, LeaseRequest, LockStore, Renewal, RenewalResult } from './lock-context.js';
+import {
+  historiesOf,
+  type Leased,
+  type LeaseRequest,
+  type LockStore,
+  type Renewal,
+  type RenewalResult,
+} from './lock-context.js';
 import { notKvorum } from './problems.js';
-import { LANE, type Lane, type Requests } from './requests.js';
+import { HISTORY, LANE, type Lane, type Requests } from './requests.js';
 import { FORGOTTEN } from './retry-policy.js';
 
 /** The leases that are created at once. They leave half of their lane to the waiters whose turn it is. */
@@ -15,7 +22,7 @@ const CREATIONS_MAX = 128;
 /** For how long locks are taken as in earlier releases once the cluster has refused a queued lease. */
 const UNSUPPORTED_MS = 2000;
 
-/** The client's ordinary calls, which pass the option LANE on. `put` adds the lock mark. */
+/** The client's ordinary calls, which pass the options LANE and HISTORY on. `put` adds the lock mark. */
 type Calls = Pick<LockStore, 'delete' | 'entries' | 'get' | 'mget' | 'put' | 'watch'>;
 
 export interface HttpLockStoreOptions {
@@ -66,7 +73,9 @@ export class HttpLockStore implements LockStore {
     const body = { ...bytesMember('value', toBytes(value)), ttl_ms: ttlMs, ...(isQueued && { queued: true }), ...once };
     try {
       const call = { kind: 'write', method: 'POST', path, body, keys: [key], forLeader: true, isNamed: true } as const;
-      return toWriteResult(await requests.call(call, inLane('queue', {})));
+      const answer = await requests.call(call, inLane('queue', {}));
+      const { history } = answer;
+      return { ...toWriteResult(answer), ...(typeof history === 'string' && { history }) };
     } catch (error) {
       if (!isKvorumError(error)) throw error;
       if (error.spec.retry === 'outcome-unknown') {
@@ -112,7 +121,7 @@ export class HttpLockStore implements LockStore {
       keys: [],
       forLeader: true,
     } as const;
-    const { results } = await requests.call(call, inLane('renewal', { timeoutMs }));
+    const { results } = await requests.call(call, inLane('renewal', { timeoutMs, [HISTORY]: historiesOf(renewals) }));
     if (!Array.isArray(results)) throw notKvorum(requests.base, 'no results');
     return results as readonly RenewalResult[];
   }
@@ -122,14 +131,19 @@ export class HttpLockStore implements LockStore {
     return Buffer.byteLength(JSON.stringify(text ?? base64));
   }
 
-  readonly put: Calls['put'] = (key, value, options) =>
-    this.#options.calls.put(key, value, inLane(options.ifAbsent === true ? 'queue' : 'renewal', options));
+  readonly put: Calls['put'] = (key, value, { history, ...options }) =>
+    this.#options.calls.put(
+      key,
+      value,
+      inLane(options.ifAbsent === true ? 'queue' : 'renewal', { ...options, [HISTORY]: history }),
+    );
 
   readonly get: Calls['get'] = (key, options) => this.#options.calls.get(key, inLane('queue', options));
 
   readonly mget: Calls['mget'] = (keys, options) => this.#options.calls.mget(keys, inLane('queue', options));
 
-  readonly delete: Calls['delete'] = (key, options) => this.#options.calls.delete(key, inLane('release', options));
+  readonly delete: Calls['delete'] = (key, { history, ...options }) =>
+    this.#options.calls.delete(key, inLane('release', { ...options, [HISTORY]: history }));
 
   readonly entries: Calls['entries'] = (options) => this.#options.calls.entries(inLane('queue', options));
 

@@ -37,7 +37,9 @@ const SYSTEM_TIME: WatchTransport['time'] = { nowMs: () => performance.now(), sl
 export type Lane = 'queue' | 'release' | 'renewal';
 /** The call option that names a lane. It is a symbol, which users cannot give and `checkOptions` passes. */
 export const LANE = Symbol('lane');
-type LanedOptions = CallOptions & { readonly [LANE]?: Lane };
+/** The call option for X-Kvorum-History. */
+export const HISTORY = Symbol('history');
+type LanedOptions = CallOptions & { readonly [LANE]?: Lane; readonly [HISTORY]?: string | undefined };
 
 export interface ClusterRequest {
   /**
@@ -86,6 +88,7 @@ interface PendingCall {
   readonly attemptMs: number;
   readonly signal: AbortSignal | undefined;
   readonly lane: Lane | undefined;
+  readonly history: string | undefined;
   readonly closings: number;
   /** The endpoints tried since the last backoff. */
   readonly asked: Set<Endpoint>;
@@ -266,7 +269,7 @@ export class Requests implements WatchTransport<Endpoint> {
   }
 
   async #repeat(request: ClusterRequest, writer: WriterId | null, options: LanedOptions): Promise<Body> {
-    const { signal, timeoutMs, [LANE]: lane } = options;
+    const { signal, timeoutMs, [LANE]: lane, [HISTORY]: history } = options;
     const totalMs = timeoutMs ?? this.#options.timeoutMs;
     const untilMs = performance.now() + totalMs;
     const call: PendingCall = {
@@ -277,6 +280,7 @@ export class Requests implements WatchTransport<Endpoint> {
       attemptMs: Math.max(ATTEMPT_MS, totalMs / ATTEMPTS_SHARE),
       signal,
       lane,
+      history,
       closings: this.#closings,
       asked: new Set(),
       name: this.#nameFor(request, writer),
@@ -389,7 +393,7 @@ export class Requests implements WatchTransport<Endpoint> {
   }
 
   async #attempt(call: PendingCall, endpoint: Endpoint): Promise<{ readonly body: Body } | Failure> {
-    const { name, request, signal } = call;
+    const { history, name, request, signal } = call;
     const { body = {}, bytes, headers, kind, method, path } = request;
     const { base, caller } = endpoint;
     const { tokens } = this.#options;
@@ -406,6 +410,7 @@ export class Requests implements WatchTransport<Endpoint> {
           ...this.#identity,
           ...(name !== null && { 'x-kvorum-client-id': name.clientId, 'x-kvorum-seq': String(name.seq) }),
           ...sent?.headers,
+          ...(history !== undefined && { 'x-kvorum-history': history }),
           ...(hasBody && { 'content-type': 'application/json' }),
           ...(bytes && { 'content-type': 'application/octet-stream' }),
         },

@@ -49,6 +49,13 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
+    name: 'lease-forgets-its-history',
+    title: "a former holder renews or deletes a new holder's key in a recreated keyspace",
+    rule: 'none',
+    test: 'test/unit/client/leases.test.ts',
+    edits: [{ file: 'src/client/lease.js', find: 'this.#history = history;', replace: '' }],
+  },
+  {
     name: 'shortage-is-no-downtime',
     title: 'the time in which a semisync leader lacks followers counts against registrations',
     rule: 'none',

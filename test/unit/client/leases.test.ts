@@ -28,8 +28,8 @@ async function started(
   return { nodes, url, kv };
 }
 
-async function post(url: string, body: object): Promise<[number, Record<string, unknown>]> {
-  const headers = { 'content-type': 'application/json' };
+async function post(url: string, body: object, more = {}): Promise<[number, Record<string, unknown>]> {
+  const headers = { 'content-type': 'application/json', ...more };
   const response = await fetch(url, { method: 'POST', headers, body: JSON.stringify(body) });
   return [response.status, (await response.json()) as Record<string, unknown>];
 }
@@ -37,6 +37,10 @@ async function post(url: string, body: object): Promise<[number, Record<string, 
 async function renewalOf(kv: KvorumClient, key: string): Promise<void> {
   const before = (await kv.get(key))?.expiresAtMs ?? Infinity;
   await until(`a renewal of ${key}`, async () => ((await kv.get(key))?.expiresAtMs ?? 0) > before);
+}
+
+function namesOf({ items }: Awaited<ReturnType<KvorumClient['scan']>>): string[] {
+  return items.map(({ key, revision }) => `${key}@${revision}`);
 }
 
 t.test('registrations', async (t) => {
@@ -171,6 +175,92 @@ t.test('registrations', async (t) => {
     for (const socket of sockets) socket.destroy();
     relay.close();
     await writes;
+  });
+});
+
+t.test('a recreated keyspace repeats the keys and revisions of leases', { timeout: 120_000 }, async (t) => {
+  const { kv: admin, nodes, url } = await started(t, {}, ['n1', 'n2', 'n3']);
+  const recreate = async (keyspace: string): Promise<void> => {
+    await admin.dropKeyspace(keyspace);
+    await admin.createKeyspace(keyspace);
+  };
+
+  for (const [keyspace, take] of [
+    ['locks', (kv: KvorumClient) => kv.lock('job', { ttlMs: LONG_MS })],
+    ['services', (kv: KvorumClient) => kv.register('service', 'v', { ttlMs: LONG_MS })],
+  ] as const) {
+    await t.test(`the release of a former owner deletes nothing in ${keyspace}`, async (t) => {
+      await admin.createKeyspace(keyspace);
+      using former = connect({ nodes: [url], keyspace, session: false });
+      using present = connect({ nodes: [url], keyspace });
+      const old = await take(former);
+      const keys = await former.scan();
+      await admin.dropKeyspace(keyspace);
+      await until('the loss', () => old.lost.aborted);
+      await admin.createKeyspace(keyspace);
+      await take(present);
+      await old.release();
+      t.strictSame(namesOf(await present.scan()), namesOf(keys));
+    });
+  }
+
+  await t.test('a holder that has missed the drop does not renew the lock of the next holder', async (t) => {
+    const sockets = new Set<Socket>();
+    let isCut = false;
+    const relay = createServer((near) => {
+      if (isCut) {
+        near.destroy();
+        return;
+      }
+      const far = connectSocket(Number(new URL(url).port), '127.0.0.1');
+      near.pipe(far).pipe(near);
+      for (const socket of [near, far]) sockets.add(socket.on('error', () => undefined));
+    }).listen(0, '127.0.0.1');
+    await once(relay, 'listening');
+    const keyspace = 'missed';
+    await admin.createKeyspace(keyspace);
+    using former = connect({ node: `http://127.0.0.1:${(relay.address() as AddressInfo).port}`, keyspace });
+    using present = connect({ nodes: [url], keyspace });
+    const old = await former.lock('job', { ttlMs: LONG_MS });
+    isCut = true;
+    for (const socket of sockets) socket.destroy();
+    await recreate(keyspace);
+    const next = await present.lock('job', { ttlMs: LONG_MS });
+    t.strictSame([next.key, next.token], [old.key, old.token]);
+    isCut = false;
+    await until('the loss', () => old.lost.aborted);
+    t.hasStrict(old.lost.reason, { code: 'lock_lost', cause: { code: 'causal_history_lost' } });
+    t.equal(next.lost.aborted, false);
+    for (const socket of sockets) socket.destroy();
+    relay.close();
+  });
+
+  await t.test('every replica refuses the writes of a lease in another history', async (t) => {
+    const lease = async (): Promise<string> =>
+      String((await post(`${url}/keyspaces/raw/kv/k/lease`, { value: 'v', ttl_ms: LONG_MS }))[1]['history']);
+    await admin.createKeyspace('raw');
+    const former = await lease();
+    await recreate('raw');
+    const present = await lease();
+    const later = present.replace(/\d+$/, '999999');
+    for (const id of ['n1', 'n2', 'n3']) {
+      const root = `${nodes.node(id).endpoints.http}/keyspaces/raw/kv`;
+      const entries = [{ key: 'k', revision: 1, ttl_ms: LONG_MS }];
+      const renew = async (named: string): Promise<unknown> => {
+        const [, body] = await post(`${root}/renew`, { entries }, { 'x-kvorum-history': named });
+        return body['code'] ?? String(body['results']);
+      };
+      await until(`the keyspace at ${id}`, async () => (await renew(present)) === 'renewed');
+      t.strictSame(await Promise.all([former, `${present},${former}`, later, 'x'].map(renew)), [
+        'causal_history_lost',
+        'causal_history_lost',
+        'dependencies_not_satisfied',
+        'bad_request',
+      ]);
+      const headers = { 'x-kvorum-history': former };
+      t.equal((await fetch(`${root}/k`, { method: 'PUT', headers, body: 'w' })).status, 410);
+      t.equal((await fetch(`${root}/k`, { method: 'DELETE', headers })).status, 410);
+    }
   });
 });
 

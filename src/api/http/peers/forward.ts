@@ -27,6 +27,7 @@ const REQUEST_HEADERS = [
   'x-kvorum-context',
   'x-kvorum-deleting',
   'x-kvorum-lock',
+  'x-kvorum-history',
   'x-request-id',
   'prefer',
 ] as const;

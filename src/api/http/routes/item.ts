@@ -12,7 +12,17 @@ import { CONDITION, matchesWeakly, tagOfForm } from '../schema/conditions.js';
 import { read } from '../operations/read.js';
 import type { Exchange } from '../exchange.js';
 import { given, type Field } from '../schema/fields.js';
-import { checkedValue, CONTEXT, EXPIRY, KEY_IN_PATH, READ, SESSION, VALUE, WRITE } from '../schema/item-fields.js';
+import {
+  checkedValue,
+  CONTEXT,
+  EXPIRY,
+  HISTORY,
+  KEY_IN_PATH,
+  READ,
+  SESSION,
+  VALUE,
+  WRITE,
+} from '../schema/item-fields.js';
 import { answerItem, stateName, versionName, writtenMembers } from '../views/item.js';
 import type { JsonObject } from '../format/json.js';
 import { failOrForward, forwardedToLeader } from '../peers/forward.js';
@@ -67,6 +77,7 @@ const PUT_FIELDS = {
   condition: CONDITION,
   expiry: EXPIRY,
   isLock: LOCK,
+  history: HISTORY,
   context: CONTEXT,
 } as const;
 
@@ -136,6 +147,17 @@ function putPlain(
   keyspace.put({ source: keyBytes, start: 0, end: keyBytes.length }, value, waiter, 0, asked);
 }
 
+/** The members of the answer to a put, as JSON without the braces. */
+export function putMembers(
+  exchange: Exchange,
+  key: KeyString,
+  created: boolean,
+  revision: Revision,
+  dot?: Dot,
+): string {
+  return `"result":"${created ? 'created' : 'replaced'}",${keyMembers(key)},${writtenMembers(revision, dot)}${acknowledgedMembers(exchange)}`;
+}
+
 export function answerPut(
   exchange: Exchange,
   key: KeyString,
@@ -144,8 +166,7 @@ export function answerPut(
   dot: Dot | undefined,
   headers: readonly string[],
 ): void {
-  const body = `{"result":"${created ? 'created' : 'replaced'}",${keyMembers(key)},${writtenMembers(revision, dot)}${acknowledgedMembers(exchange)}}`;
-  exchange.json(created ? 201 : 200, body, headers);
+  exchange.json(created ? 201 : 200, `{${putMembers(exchange, key, created, revision, dot)}}`, headers);
 }
 
 /** Builds the 412 error, whose `etag` member is the key's current tag, or null if the key is absent. */
@@ -161,6 +182,7 @@ const DELETE_FIELDS = {
   key: KEY_IN_PATH,
   session: SESSION,
   condition: CONDITION,
+  history: HISTORY,
   expiry: {
     read: (exchange: Exchange, body: JsonObject | null): void => {
       if (given(exchange, body, 'ttl_ms') === undefined) return;

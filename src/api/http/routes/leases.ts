@@ -4,21 +4,23 @@ import type { Revision } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
 import { queuedKey } from '../../../base/queued-key.js';
+import { historyText } from '../../../base/session-format.js';
 import { clearTimeout, setTimeout } from '../../../base/timers.js';
 import { LEASES_LEVEL } from '../../../kv/feature-level.js';
 import { afterPrefix } from '../../../kv/prefix.js';
 import type { Command, CommandResult, KeyString, Operation, Renewal } from '../../../kv/types.js';
 import type { Keyspace, WriteWaiter } from '../../../replica/router.js';
+import { lineageOf } from '../../../replica/routing/position/position.js';
 import { admitCall } from '../../call-checks.js';
 import type { Exchange } from '../exchange.js';
 import { member } from '../format/json.js';
 import { onlyOperation, submitCommand } from '../operations/write.js';
 import { route, type RouteSpec, type ValuesOf } from '../route.js';
 import { flag, needed, type Field } from '../schema/fields.js';
-import { checkedKey, KEY, KEY_IN_PATH, SESSION, TTL, VALUE, WRITE } from '../schema/item-fields.js';
+import { checkedKey, HISTORY, KEY, KEY_IN_PATH, SESSION, TTL, VALUE, WRITE } from '../schema/item-fields.js';
 import * as part from '../schema/json-schema.js';
 import { listOf, objectIn } from './batch.js';
-import { answerPut } from './item.js';
+import { putMembers } from './item.js';
 
 /** How long the answer of one partition waits for the others, as a share of the shortest time to live and at most. */
 const OTHERS_SHARE = 0.1;
@@ -67,10 +69,13 @@ function create(exchange: Exchange, values: ValuesOf<typeof LEASE_FIELDS>, keysp
   const lease = isQueued ? 'queued' : 'registered';
   const put: Operation = { op: 'put', key: checkedKey(keyspace, keyAt(0)), value, ttlMs, isLock: true, lease };
   const command = { operations: [put], level: LEASES_LEVEL, ...(session !== null && { session }) };
+  const history = historyText(lineageOf(keyspace).history);
   atLevel(exchange, () =>
     submitCommand(exchange, keyspace, command, (result, headers) => {
       const { revision, status } = onlyOperation(result);
-      answerPut(exchange, keyAt(revision), status === 'created', revision, undefined, headers);
+      const isNew = status === 'created';
+      const body = `{${putMembers(exchange, keyAt(revision), isNew, revision)},"history":"${history}"}`;
+      exchange.json(isNew ? 201 : 200, body, headers);
     }),
   );
 }
@@ -162,7 +167,7 @@ export const LEASE_ROUTES: readonly RouteSpec[] = [
       'no renewal does not count against ttl_ms.',
     fields: LEASE_FIELDS,
     bodyBytes: 'value',
-    response: part.writeResponses([], part.WRITTEN_ITEM),
+    response: part.writeResponses([], part.WRITTEN_LEASE),
     handle: create,
   }),
   route('POST', '/kv/renew', {
@@ -173,7 +178,7 @@ export const LEASE_ROUTES: readonly RouteSpec[] = [
     operation: 'renew',
     summary: 'Renew leases',
     description: 'Restarts the time to live of each lease. No key gets a new revision, and no watch sees a change.',
-    fields: { entries: RENEWALS },
+    fields: { entries: RENEWALS, history: HISTORY },
     bodyBytes: 'batch',
     response: part.writeResponses([], {
       200: part.json(

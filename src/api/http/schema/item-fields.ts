@@ -5,6 +5,7 @@ import { LIMITS } from '../../../base/limits.js';
 import type { Command, KeyString, Operation } from '../../../kv/types.js';
 import { ENGINE_CAPABILITIES } from '../../../replica/capabilities.js';
 import type { Keyspace } from '../../../replica/router.js';
+import { checkHistories } from '../../../replica/routing/position/position.js';
 import { bytesMember } from './body.js';
 import { textOfBytes } from '../format/bytes.js';
 import type { Exchange } from '../exchange.js';
@@ -200,6 +201,20 @@ export const SESSION_HEADERS: part.Described = {
         'The token of an earlier answer: read your writes, and never older than what was read, on any replica',
     },
     Prefer: { ...part.TEXT, description: 'wait=<seconds>: how long to wait for what the session has seen' },
+  },
+};
+
+/** Guards the writes to a lease. Another history can have another owner's lease with the same key and revision. */
+export const HISTORY: Field<void> = {
+  header: {
+    'X-Kvorum-History': {
+      ...part.TEXT,
+      description: 'The history of each lease, joined by commas: the request is refused if the keyspace has another',
+    },
+  },
+  read: (exchange, _body, keyspace) => {
+    const named = exchange.header('x-kvorum-history');
+    if (named !== undefined) checkHistories(named, keyspace);
   },
 };
 

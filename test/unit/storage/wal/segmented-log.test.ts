@@ -268,10 +268,11 @@ t.test(
 const OVERWRITE: LogRecord = { kind: 'entry', group: OTHER, entry: entry(2, 'of a later term', 2) };
 
 /** What the log of a group with three entries gets before the group is dropped. */
-const BEFORE_DROP: Readonly<Record<string, (log: Log) => unknown>> = {
+const BEFORE_DROP: Readonly<Record<string, (log: Log) => Promise<void>>> = {
   'an entry in the queue': (log) => {
     void append(log, [hardState(1)]);
     void append(log, [entryRecord(4, 'queued', OTHER)]);
+    return Promise.resolve();
   },
   'an overwritten suffix': (log) => append(log, [OVERWRITE]),
   'a move back to another history': (log) =>
@@ -296,8 +297,7 @@ for (const [name, prepare] of Object.entries(BEFORE_DROP)) {
           [1, 2, 3].map((index) => entryRecord(index, 'old', OTHER)),
         );
         if (isSealed) await roll();
-        const prepared = prepare(log);
-        if (prepared !== undefined) await prepared;
+        await prepare(log);
         await new Promise<void>((resolve) => log.forget(OTHER, resolve));
         t.strictSame(indexes(openOn(fs.crash({ survives: () => false })), OTHER), []);
         await roll();

@@ -55,6 +55,8 @@ export class Connection {
   readonly #idle: Session[] = [];
   /** When each write was first called. A lease repeats its write in further calls, which may find it applied. */
   readonly #firstCallsMs = new WeakMap<Session, number>();
+  /** The histories that have answered, by their text. */
+  readonly #historyIds = new Map<string, HistoryId>();
   /** The session tokens. Concurrent calls leave several, until a response merges them. */
   #tokens: readonly string[] = [];
   #clientIds = 0;
@@ -105,10 +107,10 @@ export class Connection {
     }
     const isNamed = this.#cluster.isOrdered && command.calls === undefined && !areRenewals(command.operations);
     const session = isNamed ? (command.session ?? this.nextSession()) : null;
-    const { changes } = options;
+    const { changes, histories } = options;
     if (session !== null && !this.#firstCallsMs.has(session)) this.#firstCallsMs.set(session, this.#cluster.nowMs);
     const done = await this.#call(
-      { type: 'write', command: session === null ? command : { ...command, session }, changes },
+      { type: 'write', command: session === null ? command : { ...command, session }, changes, histories },
       options,
     );
     if (session !== null) this.#idle.push(session);
@@ -198,7 +200,9 @@ export class Connection {
     );
     cluster.trace?.(this.name, `${to.id}: ${request.type} ${keys.join(' ')}: ${describe(answer)}`);
     cluster.guard(() => {
+      if (answer.type === 'failed' && this.#isOfEndedLease(request, answer.error)) return;
       if (answer.type === 'failed') return this.#onFailed(past, keys, answer.error, calledMs);
+      this.#historyIds.set(answer.historyText, answer.history);
       this.#last = to;
       this.#check.served(past, answer.history);
       this.#takeToken(sent, answer);
@@ -223,6 +227,13 @@ export class Connection {
   #takeToken(sent: readonly string[], { history, token }: Done): void {
     const others = history === this.#check.history ? this.#tokens.filter((each) => !sent.includes(each)) : [];
     if (this.#check.enter(history)) this.#tokens = [...others, token];
+  }
+
+  /** Whether a write was refused for the history of a lease, which says nothing about the session. */
+  #isOfEndedLease(request: MixedRequest, { code }: KvorumError): boolean {
+    if (code !== 'causal_history_lost' || request.type !== 'write') return false;
+    const named = request.histories?.split(',').flatMap((text) => this.#historyIds.get(text) ?? []) ?? [];
+    return this.keyspace === undefined && named.some(this.#cluster.isDropped);
   }
 
   #onFailed(past: Past, keys: readonly string[], error: KvorumError, calledMs: number): void {

@@ -4,6 +4,7 @@ import type { ReplicaId, Revision } from '../../../../base/brand.js';
 import type { Dot } from '../../../../base/dot.js';
 import { KvorumError, toKvorumError } from '../../../../base/errors/error.js';
 import { LIMITS } from '../../../../base/limits.js';
+import { historyText } from '../../../../base/session-format.js';
 import type { LockRange } from '../../../../client/lock-context.js';
 import { keysOfCall, keysOfCommand } from '../../../../commands/command-keys.js';
 import type { CallSpec } from '../../../../commands/definition.js';
@@ -15,6 +16,7 @@ import { collectionLength } from '../../../../kv/collections/header.js';
 import { afterPrefix } from '../../../../kv/prefix.js';
 import type { CallRequest, Command, CommandResult, Item, KvReader, ScanOptions } from '../../../../kv/types.js';
 import type { Consistency, Keyspace, RequestOptions } from '../../../../replica/router.js';
+import { checkHistories, lineageOf } from '../../../../replica/routing/position/position.js';
 import { runReadCall } from '../../../../replica/routing/read-call.js';
 import { SessionScope } from '../../../../replica/routing/session/scope.js';
 import { openWatch, type KeyspaceWatch, type WatchSink } from '../../../../replica/streams/watch/keyspace-watch.js';
@@ -77,8 +79,14 @@ export class ApiFrontend {
     const { router } = this.#options.served;
     const [refusal] = levelsIn(request).flatMap((needs) => admitCall(router, needs) ?? []);
     if (refusal !== undefined) return fail(new KvorumError(refusal.code, refusal.detail));
+    try {
+      if (request.type === 'write' && request.histories !== undefined) checkHistories(request.histories, keyspace);
+    } catch (error) {
+      return fail(error);
+    }
     const session = new SessionScope(router.sessions, token);
-    const done = (outcome: Outcome): void => reply({ type: 'done', history, token: session.header(), ...outcome });
+    const served = { history, historyText: historyText(lineageOf(keyspace).history) };
+    const done = (outcome: Outcome): void => reply({ type: 'done', ...served, token: session.header(), ...outcome });
     const call = { keyspace, session, options: session.optionsFor(keyspace) ?? {}, done, fail };
     if (request.type === 'write') write(call, request.command);
     else if (request.type === 'query') query(call, request.call);

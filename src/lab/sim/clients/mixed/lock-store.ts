@@ -1,21 +1,23 @@
 import type { Revision } from '../../../../base/brand.js';
 import { KvorumError } from '../../../../base/errors/error.js';
-import { queuedKey } from '../../../../base/queued-key.js';
-import type {
-  Leased,
-  LeaseRequest,
-  LockContext,
-  LockItem,
-  LockRange,
-  LockStore,
-  LockWatch,
-  LockWatchOptions,
-  Renewal,
-  RenewalResult,
+import { QUEUED_MARK, queuedKey } from '../../../../base/queued-key.js';
+import {
+  historiesOf,
+  type Leased,
+  type LeaseRequest,
+  type LockContext,
+  type LockItem,
+  type LockRange,
+  type LockStore,
+  type LockWatch,
+  type LockWatchOptions,
+  type Renewal,
+  type RenewalResult,
 } from '../../../../client/lock-context.js';
 import { LEASES_LEVEL } from '../../../../kv/feature-level.js';
 import type { Condition, Operation, Session } from '../../../../kv/types.js';
 import type { HistoryId, Shown } from '../../checks/mixed/ledger.js';
+import { Violation } from '../../world/types.js';
 import { putOf, type ClientParts } from './client.js';
 import { SimulatedWatchTransport } from './watch-transport.js';
 
@@ -30,6 +32,8 @@ export class SimulatedLockStore implements LockStore {
   readonly #parts: ClientParts;
   readonly #watches: SimulatedWatchTransport;
   readonly #sessions = new WeakMap<LeaseRequest, Session>();
+  /** The leases that this client has created, each as its history and key. */
+  readonly #created = new Set<string>();
   #names = 0;
 
   constructor(parts: ClientParts) {
@@ -67,18 +71,35 @@ export class SimulatedLockStore implements LockStore {
     const session = this.#sessions.get(request) ?? connection.nextSession();
     this.#sessions.set(request, session);
     onSending();
-    const { history, result } = await connection.write({ operations: [put], level: LEASES_LEVEL, session });
+    const { history, historyText, result } = await connection.write({
+      operations: [put],
+      level: LEASES_LEVEL,
+      session,
+    });
     const revision = result.operations[0]?.revision ?? 0;
     this.histories.set(keyAt(revision), history);
-    return { revision, result: result.operations[0]?.status ?? 'created' };
+    this.#created.add(`${history} ${keyAt(revision)}`);
+    return { revision, result: result.operations[0]?.status ?? 'created', history: historyText };
+  }
+
+  /** Fails the run if a write has changed a queued key of another client. */
+  #checkOwn(history: HistoryId, key: string): void {
+    const { cluster, connection } = this.#parts;
+    if (!key.includes(QUEUED_MARK) || this.#created.has(`${history} ${key}`)) return;
+    cluster.fail(
+      new Violation('own-lease', `${connection.name} changes ${key}, which it has not created in ${history}`),
+    );
   }
 
   async renew(renewals: readonly Renewal[], timeoutMs: number): Promise<RenewalResult[]> {
     const operations = renewals.map(({ key, revision, ttlMs }): Operation => {
       return { op: 'renew', key: textOf(key), revision: revision as Revision, ttlMs };
     });
-    const { result } = await this.#parts.connection.write({ operations, level: LEASES_LEVEL }, { timeoutMs });
-    return result.operations.map(({ status }) => (status === 'found' ? 'renewed' : 'gone'));
+    const options = { timeoutMs, histories: historiesOf(renewals) };
+    const { history, result } = await this.#parts.connection.write({ operations, level: LEASES_LEVEL }, options);
+    const results = result.operations.map(({ status }) => (status === 'found' ? 'renewed' : 'gone'));
+    for (const [at, { key }] of renewals.entries()) if (results[at] === 'renewed') this.#checkOwn(history, textOf(key));
+    return results;
   }
 
   keyBytes(key: string | Uint8Array): number {
@@ -90,13 +111,14 @@ export class SimulatedLockStore implements LockStore {
     value: string | Uint8Array,
     options: Parameters<LockStore['put']>[2],
   ): Promise<{ revision: number }> {
-    const { ifRevision, timeoutMs, ttlMs } = options;
+    const { history: histories, ifRevision, timeoutMs, ttlMs } = options;
     const condition: Condition =
       ifRevision === undefined ? { kind: 'absent' } : { kind: 'revision', revision: ifRevision as Revision };
     const command = { operations: [{ ...putOf(key, textOf(value)), ttlMs, condition, isLock: true }] };
-    const { history, result } = await this.#parts.connection.write(command, { timeoutMs });
+    const { history, result } = await this.#parts.connection.write(command, { timeoutMs, histories });
     const [put] = result.operations;
     if (put === undefined || put.status === 'unmet') throw new KvorumError('precondition_failed');
+    this.#checkOwn(history, key);
     this.histories.set(key, history);
     return { revision: put.revision };
   }
@@ -111,14 +133,18 @@ export class SimulatedLockStore implements LockStore {
     return Promise.all(keys.map((key) => this.get(key)));
   }
 
-  async delete(key: string | Uint8Array, { ifRevision }: { readonly ifRevision?: number }): Promise<void> {
+  async delete(key: string | Uint8Array, options: Parameters<LockStore['delete']>[1]): Promise<void> {
+    const { history: histories, ifRevision } = options;
     const condition = ifRevision !== undefined && {
       condition: { kind: 'revision', revision: ifRevision as Revision } as const,
     };
-    const { result } = await this.#parts.connection.write({
-      operations: [{ op: 'delete', key: textOf(key), ...condition }],
-    });
-    if (result.operations[0]?.status === 'deleted') this.onDeleted();
+    const { history, result } = await this.#parts.connection.write(
+      { operations: [{ op: 'delete', key: textOf(key), ...condition }] },
+      { histories },
+    );
+    if (result.operations[0]?.status !== 'deleted') return;
+    this.#checkOwn(history, textOf(key));
+    this.onDeleted();
   }
 
   async *entries({ end, limit, prefix, reverse }: LockRange): AsyncGenerator<LockItem> {

@@ -12,6 +12,8 @@ export type ReadLevel = 'local' | 'strong';
 export interface WriteTraits {
   /** The keys that the command's calls are known to have changed; by default all of their keys. */
   readonly changes?: ((result: CommandResult, history: HistoryId) => readonly string[]) | undefined;
+  /** The value of X-Kvorum-History. */
+  readonly histories?: string | undefined;
 }
 
 interface InKeyspace {
@@ -32,6 +34,8 @@ export interface Done {
   readonly type: 'done';
   /** The history that served the request. Only the checks need it; real clients do not see it. */
   readonly history: HistoryId;
+  /** That history as the answer to a lease names it. */
+  readonly historyText: string;
   readonly token: string;
   /** The keys that a read or a listing found. */
   readonly items: ReadonlyMap<string, Shown>;
