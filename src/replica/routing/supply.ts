@@ -56,7 +56,7 @@ export function wakesNobody(reply: Reply): boolean {
 
 /** The consistency at which a read sees every write that the keyspace has acknowledged. */
 export function currentConsistency({ can, defaultConsistency }: Keyspace): Consistency {
-  if (can.writeQuorum) return defaultConsistency === 'strong' ? 'strong' : 'leader';
+  if (can.writeQuorum) return 'strong'; // A leader that was deposed without knowing it would serve `leader`.
   return defaultConsistency === 'lease' ? 'lease' : 'linearizable';
 }
 

@@ -157,6 +157,15 @@ t.test('calls wait through a time without a leader, but not for ever', async (t)
   t.ok(cluster.nowMs - nowMs >= CUT_OFF_MS);
 });
 
+t.test('a semisync leader that was deposed without knowing it lets no call time out', async (t) => {
+  const [cluster, [deposed, ...others]] = await start(t, { engine: 'semisync' });
+  cluster.isolate(deposed.id);
+  const leads = ({ keyspace }: (typeof others)[number]): boolean => keyspace.leader()?.isSelf === true;
+  await cluster.until('a failover', () => others.some(leads));
+  t.equal(await write(others.find(leads) ?? deposed, 'RPUSH k a'), '1');
+  t.equal(await begin(deposed, 'BLPOP k 0.1').ended, 'unavailable no_leader');
+});
+
 t.test('a deposed semisync leader sends its clients away', async (t) => {
   const [, [leader, follower]] = await start(t, { engine: 'semisync' });
   const waiter = await block(leader, 'BLPOP k 0');
