@@ -146,8 +146,8 @@ export class SnapshotSender<Extra extends object = object> {
   #probe(stream: ChunkStream<Chunk<Extra>, Snapshot<Extra>>, nowMs: number): void {
     const { ended, progressMs, source, to, unacked } = stream;
     const newest = unacked.at(-1);
-    // A probe for the first chunk would restart the stream.
-    if (newest === undefined || newest.position === 0 || this.#options.answersProbes?.(to) !== true) return;
+    // A probe for the first chunk would restart the stream, and a refused one for the manifest would change the format.
+    if (newest === undefined || newest.position <= MANIFEST_CHUNK || this.#options.answersProbes?.(to) !== true) return;
     // A probe that arrives after the installation would make the receiver discard its history again.
     if (ended && 'replaces' in newest.chunk && newest.chunk.replaces === true) return;
     if (nowMs - progressMs < Math.max(PROBE_MS, 2 * (source.probedMs - progressMs))) return;
