@@ -118,6 +118,13 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     edits: [edit('replica/groups/ordered/ordered-writes', 'time.isWanted', 'time.isUsed')],
   },
   {
+    name: 'batch-added-to-complete-time',
+    title: 'a batch that commits late is dated at a time for which its chain was complete',
+    rule: 'none',
+    test: 'test/unit/archive/timeline.test.ts',
+    edits: [edit('archive/timeline', 'chain.toMs + 1, lastMs', 'lastMs')],
+  },
+  {
     name: 'fast-timestamp-trusted',
     title: 'the writes of a group whose time is far ahead are dated to the end of an outage of the archiver',
     rule: 'none',

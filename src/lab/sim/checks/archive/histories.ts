@@ -189,15 +189,17 @@ export class PartitionHistories implements Observer {
 
   /**
    * Throws unless `digest` is a state of the group with every write before `atMs`, and none after it. `passedMs` is a true
-   * time after that moment, which bounds the state even if a clock is far behind.
+   * time after that moment, which bounds the state even if a clock is far behind. At the true time `completeMs`
+   * the archive had the chain as complete for the moment, so no entry that committed later belongs to it.
    */
-  checkState(group: string, digest: string, atMs: number, passedMs: number): void {
+  checkState(group: string, digest: string, atMs: number, passedMs: number, completeMs: number): void {
     const steps = this.#stepsOf(group);
     const equal = steps.filter((step) => (step.digest ?? digest) === digest).map(({ index }) => index);
     if (equal.length === 0)
       throw new Violation('restore-committed', `${group} never had the state restored at ${atMs}`);
     const needed = steps.findLast((step) => this.#isBefore(step, atMs));
-    const future = steps.find((step) => step.isDated && (step.loggedMs > passedMs || this.#isAfter(step, atMs)));
+    const isLater = (step: Step): boolean => step.loggedMs > passedMs || step.appliedMs > completeMs;
+    const future = steps.find((step) => step.isDated && (isLater(step) || this.#isAfter(step, atMs)));
     if (equal.some((index) => index >= (needed?.index ?? 0) && index < (future?.index ?? Infinity))) return;
     const restored = `${group} is restored at ${atMs} as after entry ${equal.join(' or ')}`;
     if (needed !== undefined && equal.every((index) => index < needed.index))

@@ -66,6 +66,7 @@ export interface RestoreChecksOptions {
 /** Checks the versions that a bucket has had against the partitions' histories. */
 export class RestoreChecks {
   readonly #options: RestoreChecksOptions;
+  #versions: readonly Version[] = [];
 
   constructor(options: RestoreChecksOptions) {
     this.#options = options;
@@ -81,6 +82,7 @@ export class RestoreChecks {
       this.#checkKept(versions.at(-1)?.contents ?? contents, contents);
       versions.push({ ...bucket, contents });
     }
+    this.#versions = versions;
     this.#checkEnds(versions);
     for (let [draws, done] = [0, 0]; versions.length > 0 && draws < 10 * MOMENTS && done < MOMENTS; draws++) {
       const version = pick(prng, versions);
@@ -135,6 +137,13 @@ export class RestoreChecks {
     return { atMs, names, passedMs: passed?.storedMs ?? Infinity };
   }
 
+  /** The true time at which the bucket first had a chain as complete for `atMs`. */
+  #completeMsOf(chain: string, atMs: number): number {
+    const isComplete = ({ contents }: Version): boolean =>
+      recordsOf(contents, 'chain').some(({ id, toMs }) => id === chain && toMs >= atMs);
+    return this.#versions.find(isComplete)?.storedMs ?? Infinity;
+  }
+
   async #restore({ contents, objects }: Omit<Version, 'storedMs'>, moment: Moment, asBackup: boolean): Promise<void> {
     const { healedMs, histories, statistics } = this.#options;
     const { atMs, names, passedMs } = moment;
@@ -156,7 +165,9 @@ export class RestoreChecks {
       await partition.flush();
       const store = assertDefined(stores[at], 'each chain has a store');
       const { meta } = assertDefined(store.mark, 'a snapshot was installed');
-      histories.checkState(partition.chain.cursor.group, KvStateMachine.open(store, meta).digest(), atMs, passedMs);
+      const { cursor, id } = partition.chain;
+      const digest = KvStateMachine.open(store, meta).digest();
+      histories.checkState(cursor.group, digest, atMs, passedMs, this.#completeMsOf(id, atMs));
       statistics.partitionsCompared++;
     }
     const saved = choices.filter((choice) => asBackup || 'copy' in choice);

@@ -42,9 +42,9 @@ function recorded() {
     ]);
   };
   /** The invariant that a restore of the state after `index` violates. */
-  const restore = (index: number, atMs: number, passedMs = Infinity) => {
+  const restore = (index: number, atMs: number, passedMs = Infinity, completeMs = Infinity) => {
     try {
-      histories.checkState(GROUP, String(index), atMs, passedMs);
+      histories.checkState(GROUP, String(index), atMs, passedMs, completeMs);
       return null;
     } catch (error) {
       return (error as Violation).invariant;
@@ -91,6 +91,7 @@ t.test('a restore may have a write that was logged before its moment and committ
     log(loggedMs, term);
     apply(6000, 16_000, 10_100);
     t.equal(restore(2, 14_000, 4000), violated, `logged at ${loggedMs} in term ${term}`);
+    t.equal(restore(2, 14_000, 4000, 5000), 'restore-not-later', 'not once its chain was complete');
   }
   t.end();
 });
