@@ -111,8 +111,7 @@ export class Lease implements HeldLease, AsyncDisposable {
   }
 
   get renewal(): Renewal | null {
-    // A registration excludes nobody, and outlasts a recovery, which keeps its key but begins a new history.
-    const history = this.#isRegistration ? undefined : this.#history;
+    const history = this.#history;
     return this.#request && { key: this.storedKey, revision: this.#revision ?? 0, ttlMs: this.#options.ttlMs, history };
   }
 

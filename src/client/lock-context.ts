@@ -37,7 +37,7 @@ export interface LeaseRequest {
   readonly isQueued: boolean;
 }
 
-/** Confines a write to the history of a keyspace. In any other, it fails with `causal_history_lost`. */
+/** Names the history that created a lease. In a keyspace or cluster that has been replaced since, the write fails with `causal_history_lost`. */
 export interface InHistory {
   readonly history?: string | undefined;
 }

@@ -294,6 +294,10 @@ export interface Position {
 
 /** The history and the layout of a keyspace, as one replica knows them. */
 export interface Lineage extends Label {
+  /** `history.created` before any recovery of a partition; the same if absent. */
+  readonly creation?: number;
+  /** True if `kvorum recover` has given the cluster its identity. */
+  readonly isRecovered?: boolean;
   /** The last forced semisync epoch of each group that a split has replaced, keyed `<partitions>/<partition>`. */
   readonly forcedEpochs?: Readonly<Record<string, Term>> | undefined;
 }

@@ -34,10 +34,16 @@ for (const [survivor, who] of [
       await client.put('kept', keyspace);
     }
     await cluster.ready(['n1', 'n2', 'n3', 'n4']);
+    const holder = cluster.client(survivor, { session: false });
+    const lock = await holder.lock('held', { ttlMs: 600_000 });
+    await holder.get(lock.key);
     await cluster.stopAll('kill');
     t.matchStrict(await run(['recover', join(cluster.dataDir, survivor)]), { exit: 0 });
     await cluster.start(survivor);
     await add('n5', survivor);
+    t.not(await holder.get(lock.key), null);
+    await lock.release();
+    t.equal(await holder.get(lock.key), null, 'a lock from before the recovery can be released');
     for (const keyspace of KEYSPACES) {
       const client = cluster.client('n5', { keyspace });
       await client.put('later', '1');

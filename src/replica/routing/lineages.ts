@@ -6,7 +6,7 @@ import { backgroundScheduler, type Scheduler } from '../../base/scheduler.js';
 import type { KeyspaceConfig, Topology } from '../../config/topology.js';
 import type { Transport } from '../../transport/transport.js';
 import type { Lineage } from '../router.js';
-import { readIdentity } from '../control/founding/cluster-identity.js';
+import { isRecovered, readIdentity } from '../control/founding/cluster-identity.js';
 import { isDamage } from '../damage-errors.js';
 import { LineageTracker } from './position/lineage-tracker.js';
 import { isDroppable, type PlacedRecord } from '../control/metadata/records.js';
@@ -33,6 +33,8 @@ export class Lineages {
   readonly #isNew: boolean;
   /** The cluster's identity as last read; undefined before the first read. */
   #lastIdentity: string | null | undefined;
+  /** Read with the identity. */
+  #isRecovered = false;
 
   constructor(options: LineagesOptions) {
     this.#options = options;
@@ -91,6 +93,7 @@ export class Lineages {
     if (system?.member.closed === true) return this.#lastIdentity ?? null;
     try {
       this.#lastIdentity = system === null ? null : readIdentity(system.member.reader);
+      this.#isRecovered = system !== null && isRecovered(system.member.reader);
     } catch (error) {
       if (!isDamage(error) || this.#lastIdentity === undefined) throw error;
     }
@@ -106,6 +109,8 @@ export class Lineages {
     const created = record?.recoveredAt ?? creationOf(record);
     return {
       history: { cluster, created },
+      creation: creationOf(record),
+      isRecovered: this.#isRecovered,
       partitions,
       hashSeed,
       isSplit: record?.isSplit === true,

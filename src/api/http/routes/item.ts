@@ -5,6 +5,7 @@ import type { Revision } from '../../../base/brand.js';
 import type { Item, KeyString, PutValue, KvReader } from '../../../kv/types.js';
 import { merges } from '../../../replica/capabilities.js';
 import type { Keyspace, WriteOptions, WriteWaiter } from '../../../replica/router.js';
+import { checkLeaseHistories } from '../../../replica/routing/position/lease-history.js';
 import { acknowledgedMembers } from '../operations/acknowledged.js';
 import { mediaType } from '../schema/body.js';
 import { keyMembers } from '../format/bytes.js';
@@ -82,7 +83,8 @@ const PUT_FIELDS = {
 } as const;
 
 function put(exchange: Exchange, values: ValuesOf<typeof PUT_FIELDS>, keyspace: Keyspace): void {
-  const { condition, context, expiry, isLock, key, sent, session } = values;
+  const { condition, context, expiry, history, isLock, key, sent, session } = values;
+  checkLeaseHistories(history, keyspace);
   if (isLock && (condition === null || (expiry.ttlMs ?? expiry.expiresAtMs) === undefined)) {
     throw new KvorumError('bad_request', 'X-Kvorum-Lock needs ttl_ms, and If-Match or If-None-Match');
   }
@@ -194,9 +196,10 @@ const DELETE_FIELDS = {
 
 function remove(
   exchange: Exchange,
-  { condition, context, key, session }: ValuesOf<typeof DELETE_FIELDS>,
+  { condition, context, history, key, session }: ValuesOf<typeof DELETE_FIELDS>,
   keyspace: Keyspace,
 ): void {
+  checkLeaseHistories(history, keyspace);
   const answer: AnswerWrite = (result, headers) => {
     const { status, revision, previous } = onlyOperation(result);
     if (status === 'unmet') throw preconditionFailed(exchange, previous);

@@ -4,13 +4,12 @@ import type { Revision } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
 import { queuedKey } from '../../../base/queued-key.js';
-import { historyText } from '../../../base/session-format.js';
 import { clearTimeout, setTimeout } from '../../../base/timers.js';
 import { LEASES_LEVEL } from '../../../kv/feature-level.js';
 import { afterPrefix } from '../../../kv/prefix.js';
 import type { Command, CommandResult, KeyString, Operation, Renewal } from '../../../kv/types.js';
 import type { Keyspace, WriteWaiter } from '../../../replica/router.js';
-import { lineageOf } from '../../../replica/routing/position/position.js';
+import { checkLeaseHistories, withLeaseHistory } from '../../../replica/routing/position/lease-history.js';
 import { admitCall } from '../../call-checks.js';
 import type { Exchange } from '../exchange.js';
 import { member } from '../format/json.js';
@@ -69,15 +68,14 @@ function create(exchange: Exchange, values: ValuesOf<typeof LEASE_FIELDS>, keysp
   const lease = isQueued ? 'queued' : 'registered';
   const put: Operation = { op: 'put', key: checkedKey(keyspace, keyAt(0)), value, ttlMs, isLock: true, lease };
   const command = { operations: [put], level: LEASES_LEVEL, ...(session !== null && { session }) };
-  const history = historyText(lineageOf(keyspace).history);
-  atLevel(exchange, () =>
+  const submit = (history: string): void =>
     submitCommand(exchange, keyspace, command, (result, headers) => {
       const { revision, status } = onlyOperation(result);
       const isNew = status === 'created';
       const body = `{${putMembers(exchange, keyAt(revision), isNew, revision)},"history":"${history}"}`;
       exchange.json(isNew ? 201 : 200, body, headers);
-    }),
-  );
+    });
+  atLevel(exchange, () => withLeaseHistory(keyspace, (history) => exchange.run(() => submit(history))));
 }
 
 const REVISION: Field<Revision> = {
@@ -188,6 +186,10 @@ export const LEASE_ROUTES: readonly RouteSpec[] = [
         },
       ),
     }),
-    handle: (exchange, { entries }, keyspace) => atLevel(exchange, () => renew(exchange, entries, keyspace)),
+    handle: (exchange, { entries, history }, keyspace) =>
+      atLevel(exchange, () => {
+        checkLeaseHistories(history, keyspace);
+        renew(exchange, entries, keyspace);
+      }),
   }),
 ];

@@ -5,7 +5,6 @@ import { LIMITS } from '../../../base/limits.js';
 import type { Command, KeyString, Operation } from '../../../kv/types.js';
 import { ENGINE_CAPABILITIES } from '../../../replica/capabilities.js';
 import type { Keyspace } from '../../../replica/router.js';
-import { checkHistories } from '../../../replica/routing/position/position.js';
 import { bytesMember } from './body.js';
 import { textOfBytes } from '../format/bytes.js';
 import type { Exchange } from '../exchange.js';
@@ -205,17 +204,15 @@ export const SESSION_HEADERS: part.Described = {
 };
 
 /** Guards the writes to a lease. Another history can have another owner's lease with the same key and revision. */
-export const HISTORY: Field<void> = {
+export const HISTORY: Field<string | undefined> = {
   header: {
     'X-Kvorum-History': {
       ...part.TEXT,
-      description: 'The history of each lease, joined by commas: the request is refused if the keyspace has another',
+      description:
+        'The history of each lease, joined by commas: the request is refused if the keyspace or the cluster has been replaced since',
     },
   },
-  read: (exchange, _body, keyspace) => {
-    const named = exchange.header('x-kvorum-history');
-    if (named !== undefined) checkHistories(named, keyspace);
-  },
+  read: (exchange) => exchange.header('x-kvorum-history'),
 };
 
 const FORWARD = {

@@ -199,7 +199,10 @@ const WRITTEN = {
 } as const;
 export const CREATED = { 201: json('Created', WRITTEN) } as const;
 export const WRITTEN_ITEM = { 200: json('Replaced', WRITTEN), ...CREATED } as const;
-const LEASED = { ...WRITTEN, history: { ...TEXT, description: 'For X-Kvorum-History' } } as const;
+const LEASED = {
+  ...WRITTEN,
+  history: maybe({ ...TEXT, description: 'For X-Kvorum-History. Absent if a replica of 0.8 answers' }),
+} as const;
 export const WRITTEN_LEASE = { 200: json('Replaced', LEASED), 201: json('Created', LEASED) } as const;
 
 export function readResponses(problems: readonly number[], good: Responses): Responses {

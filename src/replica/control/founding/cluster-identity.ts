@@ -18,6 +18,12 @@ export function readIdentity(reader: KvReader): string | null {
   return item === undefined ? null : Buffer.from(item.source.subarray(item.start, item.end)).toString();
 }
 
+/** Whether `kvorum recover` has replaced the identity, which nothing else does. */
+export function isRecovered(reader: KvReader): boolean {
+  const item = reader.get(IDENTITY_KEY);
+  return item !== undefined && item.modRevision !== item.createRevision;
+}
+
 /** Derives an identity from `unique`, a text that no other cluster has. */
 export function identityFrom(unique: string): string {
   return createHash('sha256').update(unique).digest('hex').slice(0, IDENTITY_DIGITS);

@@ -1,7 +1,7 @@
 import type { OriginId, Term } from '../../../base/brand.js';
 import type { Dot } from '../../../base/dot.js';
 import { KvorumError } from '../../../base/errors/error.js';
-import { historyText, parseHistory, type History } from '../../../base/session-format.js';
+import { historyText, type History } from '../../../base/session-format.js';
 import { forcedEpoch } from '../../groups/semisync/refusals.js';
 import type { Keyspace, Lineage, Marks, Position, Seen } from '../../router.js';
 
@@ -28,18 +28,6 @@ export function compareHistories(position: History | null, known: History): 'sam
   if (position.cluster !== null && position.cluster !== known.cluster) return known.cluster === null ? 'ahead' : 'lost';
   if (position.created === known.created) return 'same';
   return position.created > known.created ? 'ahead' : 'lost';
-}
-
-/** Throws unless each of the comma-separated histories in `named` is the present one of the keyspace. */
-export function checkHistories(named: string, keyspace: Keyspace): void {
-  const known = lineageOf(keyspace).history;
-  for (const text of named.split(',')) {
-    const history = parseHistory(text.trim());
-    if (history === null) throw new KvorumError('bad_request', 'X-Kvorum-History takes the "history" of leases');
-    const relation = compareHistories(history, known);
-    if (relation === 'lost') throw newHistory(keyspace.name, history, known);
-    if (relation === 'ahead') throw unknownHistory(keyspace.name);
-  }
 }
 
 /** Translates a position into the present layout of keyspace `name`. */

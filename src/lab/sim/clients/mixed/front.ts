@@ -16,7 +16,8 @@ import { collectionLength } from '../../../../kv/collections/header.js';
 import { afterPrefix } from '../../../../kv/prefix.js';
 import type { CallRequest, Command, CommandResult, Item, KvReader, ScanOptions } from '../../../../kv/types.js';
 import type { Consistency, Keyspace, RequestOptions } from '../../../../replica/router.js';
-import { checkHistories, lineageOf } from '../../../../replica/routing/position/position.js';
+import { checkLeaseHistories } from '../../../../replica/routing/position/lease-history.js';
+import { lineageOf } from '../../../../replica/routing/position/position.js';
 import { runReadCall } from '../../../../replica/routing/read-call.js';
 import { SessionScope } from '../../../../replica/routing/session/scope.js';
 import { openWatch, type KeyspaceWatch, type WatchSink } from '../../../../replica/streams/watch/keyspace-watch.js';
@@ -80,7 +81,7 @@ export class ApiFrontend {
     const [refusal] = levelsIn(request).flatMap((needs) => admitCall(router, needs) ?? []);
     if (refusal !== undefined) return fail(new KvorumError(refusal.code, refusal.detail));
     try {
-      if (request.type === 'write' && request.histories !== undefined) checkHistories(request.histories, keyspace);
+      if (request.type === 'write') checkLeaseHistories(request.histories, keyspace);
     } catch (error) {
       return fail(error);
     }
