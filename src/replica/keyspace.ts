@@ -296,8 +296,8 @@ export interface Position {
 export interface Lineage extends Label {
   /** `history.created` before any recovery of a partition; the same if absent. */
   readonly creation?: number;
-  /** True if `kvorum recover` has given the cluster its identity. */
-  readonly isRecovered?: boolean;
+  /** The system group's revision at the last `kvorum recover`; 0 or absent without one. */
+  readonly clusterRecoveredAt?: number;
   /** The last forced semisync epoch of each group that a split has replaced, keyed `<partitions>/<partition>`. */
   readonly forcedEpochs?: Readonly<Record<string, Term>> | undefined;
 }

@@ -6,7 +6,7 @@ import { backgroundScheduler, type Scheduler } from '../../base/scheduler.js';
 import type { KeyspaceConfig, Topology } from '../../config/topology.js';
 import type { Transport } from '../../transport/transport.js';
 import type { Lineage } from '../router.js';
-import { isRecovered, readIdentity } from '../control/founding/cluster-identity.js';
+import { readIdentity, readRecoveredAt } from '../control/founding/cluster-identity.js';
 import { isDamage } from '../damage-errors.js';
 import { LineageTracker } from './position/lineage-tracker.js';
 import { isDroppable, type PlacedRecord } from '../control/metadata/records.js';
@@ -34,7 +34,7 @@ export class Lineages {
   /** The cluster's identity as last read; undefined before the first read. */
   #lastIdentity: string | null | undefined;
   /** Read with the identity. */
-  #isRecovered = false;
+  #clusterRecoveredAt = 0;
 
   constructor(options: LineagesOptions) {
     this.#options = options;
@@ -93,7 +93,7 @@ export class Lineages {
     if (system?.member.closed === true) return this.#lastIdentity ?? null;
     try {
       this.#lastIdentity = system === null ? null : readIdentity(system.member.reader);
-      this.#isRecovered = system !== null && isRecovered(system.member.reader);
+      this.#clusterRecoveredAt = system === null ? 0 : readRecoveredAt(system.member.reader);
     } catch (error) {
       if (!isDamage(error) || this.#lastIdentity === undefined) throw error;
     }
@@ -110,7 +110,7 @@ export class Lineages {
     return {
       history: { cluster, created },
       creation: creationOf(record),
-      isRecovered: this.#isRecovered,
+      clusterRecoveredAt: this.#clusterRecoveredAt,
       partitions,
       hashSeed,
       isSplit: record?.isSplit === true,

@@ -18,10 +18,10 @@ export function readIdentity(reader: KvReader): string | null {
   return item === undefined ? null : Buffer.from(item.source.subarray(item.start, item.end)).toString();
 }
 
-/** Whether `kvorum recover` has replaced the identity, which nothing else does. */
-export function isRecovered(reader: KvReader): boolean {
+/** The revision at which `kvorum recover` last replaced the identity, which nothing else does; 0 if it never has. */
+export function readRecoveredAt(reader: KvReader): number {
   const item = reader.get(IDENTITY_KEY);
-  return item !== undefined && item.modRevision !== item.createRevision;
+  return item === undefined || item.modRevision === item.createRevision ? 0 : item.modRevision;
 }
 
 /** Derives an identity from `unique`, a text that no other cluster has. */

@@ -33,8 +33,11 @@ t.test('a lease is refused where its keyspace or cluster was replaced, and not a
     ['after the recovery of a partition', lineageWith('aa', 9, { creation: 7 }), null],
     ['after two recoveries, with the lease between them', lineageWith('aa', 9, { creation: 3 }), null],
     ['a recreated keyspace after a recovery', lineageWith('aa', 12, { creation: 9 }), LOST],
-    ['a recovered cluster', lineageWith('bb', 7, { isRecovered: true }), null],
-    ['a recreated keyspace in a recovered cluster', lineageWith('bb', 9, { isRecovered: true }), LOST],
+    ['a recovered cluster', lineageWith('bb', 7, { clusterRecoveredAt: 8 }), null],
+    ['a survivor that has missed the creation, and repeats it', lineageWith('bb', 7, { clusterRecoveredAt: 5 }), LOST],
+    ['the same with an earlier revision', lineageWith('bb', 6, { clusterRecoveredAt: 5 }), LOST],
+    ['a survivor that has an older keyspace of the name', lineageWith('bb', 3, { clusterRecoveredAt: 5 }), LOST],
+    ['a recreated keyspace in a recovered cluster', lineageWith('bb', 9, { clusterRecoveredAt: 8 }), LOST],
   ] as const) {
     let found = null;
     try {
