@@ -32,6 +32,7 @@ import { RecordStore, submitTo } from './record-store.js';
 import {
   groupBetween,
   groupsOfRecord,
+  isDroppable,
   isGroupOf,
   participantsOf,
   preparedGroups,
@@ -450,8 +451,11 @@ export class SystemGroup {
     this.#isClean = true;
     const { members, storage } = this.#options;
     const prepared = new Set(this.#records.flatMap(preparedGroups));
+    // The groups of a split topology keyspace. Beside a created keyspace they are of another with that name, and stay.
+    const split = this.#records.filter((record) => record.isSplit === true && !isDroppable(record));
     for (const group of storage.groups()) {
-      if (isOfRecord(group) && !members.has(group) && !prepared.has(group)) this.#dropped.delete(group);
+      const isReplaced = split.some(({ config }) => config.name === parseGroupId(group).keyspace);
+      if ((isOfRecord(group) || isReplaced) && !members.has(group) && !prepared.has(group)) this.#dropped.delete(group);
     }
   }
 
