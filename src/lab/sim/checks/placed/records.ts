@@ -35,6 +35,12 @@ export class RecordChecks implements Observer {
   /** The raft members that were voters at the end of their last event with a message. */
   readonly #voters = new WeakSet<OrderedMember>();
 
+  readonly #timing: Timing;
+
+  constructor(timing: Timing = { nowMs: () => 0, tickMs: 0 }) {
+    this.#timing = timing;
+  }
+
   onTurn(process: SimProcess): void {
     for (const sender of this.#senders) {
       if (sender.membershipStatus === 'voter') this.#voters.add(sender);
@@ -46,7 +52,9 @@ export class RecordChecks implements Observer {
     const { revision } = member;
     const records = unlessDamaged(process.disk, () => readRecords(member.reader));
     if (records === null) return;
-    this.#last.set(id, { revision, records, before: this.#last.get(id)?.records ?? [] });
+    const last = this.#last.get(id);
+    const replaced = { records: last?.records ?? [], untilMs: this.#timing.nowMs() };
+    this.#last.set(id, { revision, records, earlier: [replaced, ...this.#withinTick(last?.earlier ?? [])] });
     const text = JSON.stringify(records);
     const known = this.#known.get(revision);
     if (known === undefined) this.#known.set(revision, text);
@@ -58,6 +66,10 @@ export class RecordChecks implements Observer {
     const before = this.records;
     this.records = records;
     this.onChanged(process, before);
+  }
+
+  #withinTick(earlier: Applied['earlier']): Applied['earlier'] {
+    return earlier.filter(({ untilMs }) => this.#timing.nowMs() - untilMs < this.#timing.tickMs);
   }
 
   /** True while partition moves are running or planned. */
@@ -137,9 +149,10 @@ export class RecordChecks implements Observer {
    * it.
    */
   #statusIn({ id }: SimProcess, group: GroupId): string {
-    const { before = [], records = [] } = this.#last.get(id) ?? {};
-    // After applying the end of a split, a replica uses the parent groups until its next tick.
-    const place = placeOf(records, group) ?? placeOf(before, group);
+    const { earlier = [], records = [] } = this.#last.get(id) ?? {};
+    // After applying a drop or the end of a split, a replica uses the former groups until its next tick.
+    const former = [...earlier.slice(0, 1), ...this.#withinTick(earlier.slice(1))];
+    const place = former.reduce((found, each) => found ?? placeOf(each.records, group), placeOf(records, group));
     if (place === null ? !isOfRecord(group) : !place.isPlaced) return 'voter'; // Every replica holds it.
     return place?.holders.includes(id) === true || place?.leaving.includes(id) === true ? 'voter' : 'no holder';
   }
@@ -149,8 +162,13 @@ export class RecordChecks implements Observer {
 interface Applied {
   readonly revision: number;
   readonly records: readonly PlacedRecord[];
-  /** The records at the previous revision. */
-  readonly before: readonly PlacedRecord[];
+  /** The records at the previous revision, and at those that the last tick has replaced, newest first. */
+  readonly earlier: readonly { readonly records: readonly PlacedRecord[]; readonly untilMs: number }[];
+}
+
+interface Timing {
+  nowMs(): number;
+  readonly tickMs: number;
 }
 
 function placeOf(

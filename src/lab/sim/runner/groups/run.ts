@@ -62,7 +62,7 @@ export class GroupsRun implements EngineRun {
     const prng = createPrng(plan.seed);
     const shape = shapeOf(plan);
     const keyspace = keyspaceOf(plan);
-    const records = new RecordChecks();
+    const records = new RecordChecks({ nowMs: () => this.world.time.nowMs, tickMs: plan.knobs.tickMs });
     const late: Observer[] = [];
     const observers = [records, forwardTo(late), ...(options.observers ?? [])];
     const world = (this.world = worldOf(plan, keyspace, prng.fork('world'), observers));

@@ -63,3 +63,22 @@ t.test(
     t.throws(() => checks.onServed(process, GROUP), /read-by-member/, 'without a move');
   },
 );
+
+t.test('a holder may serve a dropped keyspace until its next tick, however many revisions it applies', async (t) => {
+  const group = 'app~8/0' as GroupId;
+  const record = { config: { name: 'app', engine: 'lww', partitions: 1 }, database: 99, assignment: [['n3']] };
+  const source = Buffer.from(JSON.stringify(record));
+  const item = { source, start: 0, end: source.length, createRevision: 8, modRevision: 8 };
+  const scan = ({ start }: { start: string }) => ({
+    items: system.revision === 8 ? [[`${start}app`, item]] : [],
+    next: null,
+  });
+  const system = { revision: 0, reader: { scan, get: () => undefined } };
+  const process = { id: 'n3', member: system, memberOf: () => ({ engine: 'lww' }) } as unknown as SimProcess;
+  let nowMs = 0;
+  const checks = new RecordChecks({ nowMs: () => nowMs, tickMs: 10 });
+  for (system.revision = 8; system.revision <= 11; system.revision++, nowMs++) checks.onTurn(process);
+  t.doesNotThrow(() => checks.onServed(process, group));
+  nowMs = 11;
+  t.throws(() => checks.onServed(process, group), /read-by-member/);
+});
