@@ -451,7 +451,8 @@ export class SystemGroup {
     this.#isClean = true;
     const { members, storage } = this.#options;
     const prepared = new Set(this.#records.flatMap(preparedGroups));
-    // The groups of a split topology keyspace. Beside a created keyspace they are of another with that name, and stay.
+    // A split has replaced the original groups of a topology keyspace, such as `app/0`. If the split keyspace `app` was
+    // created at run time, `app/0` holds the data of a former topology keyspace with that name, and must stay.
     const split = this.#records.filter((record) => record.isSplit === true && !isDroppable(record));
     for (const group of storage.groups()) {
       const isReplaced = split.some(({ config }) => config.name === parseGroupId(group).keyspace);

@@ -267,7 +267,7 @@ t.test(
 
 const OVERWRITE: LogRecord = { kind: 'entry', group: OTHER, entry: entry(2, 'of a later term', 2) };
 
-/** What the log of a group with three entries gets before the group is dropped. */
+/** The records that are appended to a write-ahead log with three entries before its group is dropped. */
 const BEFORE_DROP: Readonly<Record<string, (log: Log) => Promise<void>>> = {
   'an entry in the queue': (log) => {
     void append(log, [hardState(1)]);

@@ -162,7 +162,7 @@ export class RecordChecks implements Observer {
 interface Applied {
   readonly revision: number;
   readonly records: readonly PlacedRecord[];
-  /** The records at the previous revision, and at those that the last tick has replaced, newest first. */
+  /** The records at the previous revision, and at the revisions that were current less than a tick ago, newest first. */
   readonly earlier: readonly { readonly records: readonly PlacedRecord[]; readonly untilMs: number }[];
 }
 
