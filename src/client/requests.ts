@@ -172,6 +172,8 @@ export class Requests implements WatchTransport<Endpoint> {
   ): Promise<StreamAnswer> {
     const attemptMs = hasOthers ? Math.max(ATTEMPT_MS, totalMs / ATTEMPTS_SHARE) * 2 ** timeouts : SILENCE_MS;
     const silenceMs = hasOthers ? Math.max(PING_MS, this.#options.timeoutMs / ATTEMPTS_SHARE) : SILENCE_MS;
+    const leftMs = Math.max(1, Math.ceil(untilMs - performance.now()));
+    const timeoutMs = Math.min(Math.ceil(attemptMs), SILENCE_MS);
     return caller.follow({
       method: 'GET',
       path,
@@ -180,7 +182,7 @@ export class Requests implements WatchTransport<Endpoint> {
       signal,
       isOfLease,
       connectMs: CONNECT_MS,
-      timeoutMs: Math.max(1, Math.ceil(Math.min(attemptMs, untilMs - performance.now(), SILENCE_MS))),
+      ...(timeoutMs < leftMs ? { timeoutMs } : { timeoutMs: leftMs, totalMs }),
       silenceMs: Math.min(silenceMs, SILENCE_MS),
     });
   }

@@ -5,6 +5,7 @@ import { connect as dial, createServer, type AddressInfo, type Socket } from 'no
 import t, { type Test } from 'tap';
 import { encodeFrames, NO_BODY, WATCHES_PROTOCOL } from '../../../src/base/multiplex-format.js';
 import { connect, type KvorumClient, type Watch } from '../../../src/client/client.js';
+import { Requests } from '../../../src/client/requests.js';
 import { Nodes } from '../../fixtures/nodes.js';
 import { exactly } from '../../fixtures/patterns.js';
 import { until } from '../../fixtures/until.js';
@@ -137,6 +138,21 @@ t.test('new and open watches leave a replica that hangs', async (t) => {
 
   using alone = connect({ node: first.url });
   await t.rejects(alone.watch({ key: 'hung', timeoutMs: 100 }).ready, { message: /no answer within 100 ms/ });
+});
+
+t.test('an attempt that gets only the rest of the timeout of its watch names the whole timeout', async (t) => {
+  const relay = await relayTo(t, url);
+  relay.isStalled = true;
+  const none = { keyspace: undefined, tls: undefined, tokens: null, authorization: null };
+  const requests = new Requests({ nodes: [relay.url], failover: false, retryWrites: false, ...PATIENT, ...none });
+  t.teardown(() => requests.close());
+  const request = { path: '/watch?key=k', headers: {}, signal: requests.closing, isOfLease: false };
+  for (const hasOthers of [false, true]) {
+    const limits = { hasOthers, timeouts: 0, totalMs: 5000, untilMs: requests.time.nowMs() + 10 };
+    await t.rejects(requests.follow(requests.endpointAt(relay.url), request, limits), {
+      message: exactly('no answer within 5000 ms'),
+    });
+  }
 });
 
 t.test('streams leave the last connections to probes', async (t) => {
