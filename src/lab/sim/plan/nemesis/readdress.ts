@@ -1,4 +1,4 @@
-import { parseGroupId } from '../../../../base/brand.js';
+import { parseGroupId, type ReplicaId } from '../../../../base/brand.js';
 import { RELEASE_0_6 } from '../../../../base/releases.js';
 import { formatAddress } from '../../../../config/address.js';
 import { withLater, withPeerPort } from '../../world/topology.js';
@@ -50,6 +50,18 @@ function isStranded({ world }: Stage, process: SimProcess): boolean {
   return peers.length > 1 && !peers.some((peer) => knowsAddress(process, peer));
 }
 
+/** Whether a group of `holder` has no majority without the voters that have moved unknown to `holder`, as when two of three have. */
+function lacksMajority({ world }: Stage, holder: SimProcess): boolean {
+  const isKnown = (id: ReplicaId): boolean => {
+    const voter = world.processes.get(id);
+    return voter === undefined || voter === holder || knowsAddress(holder, voter);
+  };
+  return [...(holder.served?.members.values() ?? [])].some((member) => {
+    const voters = isLeaderless(member) ? [] : member.memberships.latest.membership.voters;
+    return voters.length > 2 && voters.includes(holder.id) && 2 * voters.filter(isKnown).length <= voters.length;
+  });
+}
+
 /** Follows the manual where a group has no majority without the moved replica. Goes on after the faults have ended. */
 function vouchFor(stage: Stage, moved: SimProcess, leaderlessMs = 0): void {
   const { processes, time } = stage.world;
@@ -59,7 +71,7 @@ function vouchFor(stage: Stage, moved: SimProcess, leaderlessMs = 0): void {
   const isWhole = others.every(({ served }) => served?.repair.isBusy === false) && !isMidChange(others, moved);
   const isLed =
     isWhole &&
-    !unaware.some((other) => isStranded(stage, other)) &&
+    !unaware.some((other) => isStranded(stage, other) || lacksMajority(stage, other)) &&
     others.some((other) => other.memberOf(SYSTEM_GROUP)?.caughtUp !== false);
   const { address, id } = moved;
   for (const other of leaderlessMs >= PATIENCE_MS ? unaware : []) {
