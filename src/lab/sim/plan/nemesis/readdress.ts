@@ -50,15 +50,16 @@ function isStranded({ world }: Stage, process: SimProcess): boolean {
   return peers.length > 1 && !peers.some((peer) => knowsAddress(process, peer));
 }
 
-/** Whether a group of `holder` has no majority without the voters that have moved unknown to `holder`, as when two of three have. */
-function lacksMajority({ world }: Stage, holder: SimProcess): boolean {
-  const isKnown = (id: ReplicaId): boolean => {
+/** Whether `holder` shares a group with `moved` of whose voters it has followed no majority, as when two of three have moved. */
+function lacksMajority({ world }: Stage, holder: SimProcess, moved: SimProcess): boolean {
+  const isFollowed = (id: ReplicaId): boolean => {
     const voter = world.processes.get(id);
-    return voter === undefined || voter === holder || knowsAddress(holder, voter);
+    return voter === undefined || holder.served?.addresses.statementOf(id) === undefined || knowsAddress(holder, voter);
   };
   return [...(holder.served?.members.values() ?? [])].some((member) => {
     const voters = isLeaderless(member) ? [] : member.memberships.latest.membership.voters;
-    return voters.length > 2 && voters.includes(holder.id) && 2 * voters.filter(isKnown).length <= voters.length;
+    const isShared = voters.includes(holder.id) && voters.includes(moved.id);
+    return isShared && voters.length > 2 && 2 * voters.filter(isFollowed).length <= voters.length;
   });
 }
 
@@ -71,7 +72,7 @@ function vouchFor(stage: Stage, moved: SimProcess, leaderlessMs = 0): void {
   const isWhole = others.every(({ served }) => served?.repair.isBusy === false) && !isMidChange(others, moved);
   const isLed =
     isWhole &&
-    !unaware.some((other) => isStranded(stage, other) || lacksMajority(stage, other)) &&
+    !unaware.some((other) => isStranded(stage, other) || lacksMajority(stage, other, moved)) &&
     others.some((other) => other.memberOf(SYSTEM_GROUP)?.caughtUp !== false);
   const { address, id } = moved;
   for (const other of leaderlessMs >= PATIENCE_MS ? unaware : []) {
