@@ -2,21 +2,31 @@
 import { listed } from '../base/listed.js';
 import type { Warning } from '../observe/warnings.js';
 import { copiesOf } from '../replica/control/placement/first-placement.js';
+import type { AddressChangeGuard } from '../replica/control/members/addresses/change-guard.js';
 import type { Replica } from '../replica/loop/replica.js';
 import type { UnavailablePartition } from '../replica/system-control.js';
 
-/** Says which partitions cannot go on and why, and gives the command that recovers them with its price. */
-export function unavailableText(partitions: readonly UnavailablePartition[]): string {
+/**
+ * Says which partitions cannot go on and why, and gives the command that recovers them with its price. `refused` are the
+ * replicas that seem down only because their new addresses are not followed.
+ */
+export function unavailableText(
+  partitions: readonly UnavailablePartition[],
+  refused: AddressChangeGuard['refused'] = [],
+): string {
   const union = (of: (each: UnavailablePartition) => readonly string[]): readonly string[] =>
     [...new Set(partitions.flatMap(of))].sort();
   const [lost, down] = [union((each) => each.lost), union((each) => each.down)];
+  const moved = down.filter((id) => refused.some(([each]) => each === id));
+  const stopped = down.filter((id) => !moved.includes(id));
   const namesOf = (some: readonly UnavailablePartition[]): string =>
     listed(some.map(({ keyspace, partition }) => `${keyspace}/${partition}`));
   const causes = [
     ...(lost.length > 0
       ? [`the ${lost.length > 1 ? 'copies' : 'copy'} on ${lost.join(', ')} ${lost.length > 1 ? 'are' : 'is'} missing`]
       : []),
-    ...(down.length > 0 ? [`${down.join(', ')} ${down.length > 1 ? 'are' : 'is'} down`] : []),
+    ...(stopped.length > 0 ? [`${stopped.join(', ')} ${stopped.length > 1 ? 'are' : 'is'} down`] : []),
+    ...moved.map((id) => `${id} is refused at its new address`),
   ];
   const empty = partitions.filter(({ survivors }) => survivors.length === 0);
   const prices = [
@@ -27,20 +37,22 @@ export function unavailableText(partitions: readonly UnavailablePartition[]): st
   ];
   const command = `kvorum keyspace recover${down.length > 0 ? ` --lost ${down.join(',')}` : ''}`;
   const mount = lost.length > 0 ? `, and mount the disk of ${lost.join(', ')} if it still exists` : '';
+  const remedy = stopped.length > 0 ? `Start ${stopped.join(', ')}` : 'Follow the advice of address_not_followed';
   const first =
     down.length > 0
-      ? `Start ${down.join(', ')}${mount}. If that is impossible`
+      ? `${remedy}${mount}. If that is impossible`
       : 'If a disk is only not mounted, mount it. If the data is gone for good';
   const has = partitions.length > 1 ? 'have' : 'has';
   return `${namesOf(partitions)} ${has} too few copies to go on: ${causes.join(', and ')}. ${first}, \`${command}\` ${prices.join(', and ')}`;
 }
 
 /** The warnings about the cluster's placed partitions. Only the leader of the system group gives them, so that they appear once. */
-export function partitionWarnings({ cluster, regions, system }: Replica): Warning[] {
+export function partitionWarnings({ cluster, moveGuard, regions, system }: Replica): Warning[] {
   if (system?.store.leads !== true) return [];
   const { unavailable } = system;
   const warnings: Warning[] = [];
-  if (unavailable.length > 0) warnings.push({ name: 'partitions_unavailable', detail: unavailableText(unavailable) });
+  if (unavailable.length > 0)
+    warnings.push({ name: 'partitions_unavailable', detail: unavailableText(unavailable, moveGuard?.refused) });
   const removed = cluster.committed?.removed ?? [];
   const short = system.records.flatMap(({ assignment = [], config, recoveries = [], target }) =>
     assignment.flatMap((holders, partition) => {

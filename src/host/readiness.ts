@@ -124,14 +124,14 @@ export function repairChecks(status: RepairStatus): HealthCheck[] {
  * partition: it fails where `others` fail already, where a copy is lost, and everywhere only if no holder is left to report it.
  */
 export function partitionChecks(
-  { self, system }: Replica,
+  { moveGuard, self, system }: Replica,
   others: readonly HealthCheck[],
   keyspaces?: readonly string[],
 ): HealthCheck[] {
   const unavailable = (system?.unavailable ?? []).filter(({ keyspace }) => keyspaces?.includes(keyspace) !== false);
   const isUnready = others.some(({ ok }) => !ok);
   if (!unavailable.some(({ isOrphaned, lost }) => isUnready || isOrphaned || lost.includes(self))) return [];
-  return [{ name: 'partitions', ok: false, detail: unavailableText(unavailable) }];
+  return [{ name: 'partitions', ok: false, detail: unavailableText(unavailable, moveGuard?.refused) }];
 }
 
 /**
