@@ -32,7 +32,6 @@ import { RecordStore, submitTo } from './record-store.js';
 import {
   groupBetween,
   groupsOfRecord,
-  isDroppable,
   isGroupOf,
   participantsOf,
   preparedGroups,
@@ -451,9 +450,9 @@ export class SystemGroup {
     this.#isClean = true;
     const { members, storage } = this.#options;
     const prepared = new Set(this.#records.flatMap(preparedGroups));
-    // A split has replaced the original groups of a topology keyspace, such as `app/0`. If the split keyspace `app` was
-    // created at run time, `app/0` holds the data of a former topology keyspace with that name, and must stay.
-    const split = this.#records.filter((record) => record.isSplit === true && !isDroppable(record));
+    // A split has replaced the original groups of a topology keyspace, such as `app/0`. A created or placed keyspace `app`
+    // never had that group, so `app/0` then holds the data of a former keyspace with that name, and must stay.
+    const split = this.#records.filter(({ isOfTopology, isSplit }) => isSplit === true && isOfTopology === true);
     for (const group of storage.groups()) {
       const isReplaced = split.some(({ config }) => config.name === parseGroupId(group).keyspace);
       if ((isOfRecord(group) || isReplaced) && !members.has(group) && !prepared.has(group)) this.#dropped.delete(group);

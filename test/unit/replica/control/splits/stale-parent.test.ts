@@ -19,3 +19,26 @@ t.test("a start deletes the parent of a topology keyspace's split, which a crash
   await cluster.until('the deletion', () => !restarted.groups().includes(groupId('default', 0)));
   t.ok(restarted.groups().includes(groupId('other', 0)));
 });
+
+t.test('the split of a placed keyspace keeps the data of a former topology keyspace with its name', async (t) => {
+  const listing = (more: object) => ({ replicas: 1, keyspaces: { default: { engine: 'raft' }, ...more } });
+  const placed = { topology: listing({ app: { engine: 'raft', replicationFactor: 1 } }) };
+  const cluster = await VirtualCluster.start(t, { hasDisks: true, topology: listing({ app: { engine: 'raft' } }) });
+  const settle = (): Promise<unknown> =>
+    cluster.until('the feature level', () =>
+      cluster
+        .node('n1')
+        .router.groups.every(({ admin }) => admin === null || admin.status().featureLevel === SUPPORTED_LEVEL),
+    );
+  await settle();
+  await cluster.restart('n1', { topology: listing({}) });
+  await settle();
+  const { replica, router } = await cluster.restart('n1', placed);
+  await cluster.until('the placement', () => replica.members.has(groupId('app~0', 0)));
+  await settle();
+  await assertDefined(router.system, 'the cluster has a system group').split('app');
+  const { storage } = await cluster.restart('n1', placed);
+  await cluster.ready();
+  await cluster.sleep(2000);
+  t.ok(storage.groups().includes(groupId('app', 0)));
+});
