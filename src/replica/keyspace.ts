@@ -296,7 +296,7 @@ export interface Position {
 export interface Lineage extends Label {
   /** `history.created` before any recovery of a partition; the same if absent. */
   readonly creation?: number;
-  /** The system group's revision at the last `kvorum recover`; 0 or absent without one. */
+  /** The system group's revision at the last `kvorum recover`; 0 or absent unless that has kept a keyspace of this name. */
   readonly clusterRecoveredAt?: number;
   /** The last forced semisync epoch of each group that a split has replaced, keyed `<partitions>/<partition>`. */
   readonly forcedEpochs?: Readonly<Record<string, Term>> | undefined;

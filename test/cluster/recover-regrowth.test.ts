@@ -51,3 +51,26 @@ for (const [survivor, who] of [
     }
   });
 }
+
+t.test('a former holder cannot release the lock of a database that the survivor had missed', async (t) => {
+  const cluster = await TestCluster.start(t, { hosts: 'this thread' });
+  await cluster.ready();
+  await cluster.kill('n3');
+  const keyspace = 'default.3';
+  const lockAt = (id: string) => cluster.client(id, { keyspace, session: false }).lock('job', { ttlMs: 600_000 });
+  const former = await lockAt('n1');
+  const { body } = await cluster.ask('n1', 'POST', `/keyspaces/${keyspace}/kv/probe/lease`, {
+    value: '',
+    ttl_ms: 1000,
+  });
+  await cluster.stopAll('kill');
+  t.matchStrict(await run(['recover', join(cluster.dataDir, 'n3')]), { exit: 0 });
+  await cluster.start('n3');
+  await cluster.ready(['n3']);
+  const present = await lockAt('n3');
+  t.strictSame([present.key, present.token], [former.key, former.token]);
+  const path = `/keyspaces/${keyspace}/kv/${encodeURIComponent(former.key)}`;
+  const refusal = await cluster.ask('n3', 'DELETE', path, undefined, { 'x-kvorum-history': body['history'] });
+  t.equal(refusal.body['code'], 'causal_history_lost');
+  t.not(await cluster.client('n3', { keyspace }).get(present.key), null);
+});

@@ -66,7 +66,7 @@ function survivorOf(stopped: StoppedDirectory): Survivor {
       `${stopped.dir} has no log of a raft or semisync keyspace. If the topology has such a keyspace, recover another survivor; otherwise just start the replica`,
     );
   }
-  return { dir: stopped.dir, replica, cluster, writtenAt, groups, missing: missingPartitions(stopped) };
+  return { dir: stopped.dir, replica, cluster, writtenAt, groups, missing: missingPartitions(stopped, groups) };
 }
 
 async function recover(dir: string, command: Command): Promise<void> {
@@ -89,11 +89,11 @@ async function recover(dir: string, command: Command): Promise<void> {
 /** The operator's remaining steps after a recovery. */
 function nextSteps({ missing, replica }: Survivor): string {
   const refill =
-    '\nThe partitions that it lacks are out of service until they are started empty, and filled again:\n' +
+    '\nFill the partitions that it lacks again. Placed ones are out of service until they are started empty:\n' +
     '  kvorum keyspace recover\n' +
     '  kvorum import <file of kvorum export>';
   return (
-    `${replica} is the only voter now, and fencing tokens go on above all earlier ones. Start it, then add replicas under new ids, with empty data directories:\n` +
+    `${replica} is the only voter now, and the fencing tokens of these partitions go on above all earlier ones. Start it, then add replicas under new ids, with empty data directories:\n` +
     '  kvorum member add --host <name>      # in the admin directory, or with topologies written by hand:\n' +
     '  kvorum member add <new id> --peer <host:port> --http <host:port> --promote' +
     (missing.length > 0 ? refill : '')

@@ -6,7 +6,7 @@ import { backgroundScheduler, type Scheduler } from '../../base/scheduler.js';
 import type { KeyspaceConfig, Topology } from '../../config/topology.js';
 import type { Transport } from '../../transport/transport.js';
 import type { Lineage } from '../router.js';
-import { readIdentity, readRecoveredAt } from '../control/founding/cluster-identity.js';
+import { readIdentity, readRecovery, type ClusterRecovery } from '../control/founding/cluster-identity.js';
 import { isDamage } from '../damage-errors.js';
 import { LineageTracker } from './position/lineage-tracker.js';
 import { isDroppable, type PlacedRecord } from '../control/metadata/records.js';
@@ -34,7 +34,7 @@ export class Lineages {
   /** The cluster's identity as last read; undefined before the first read. */
   #lastIdentity: string | null | undefined;
   /** Read with the identity. */
-  #clusterRecoveredAt = 0;
+  #recovery: ClusterRecovery | null = null;
 
   constructor(options: LineagesOptions) {
     this.#options = options;
@@ -57,7 +57,7 @@ export class Lineages {
   track(config: Pick<KeyspaceConfig, 'name'> & Layout): LineageTracker {
     const { replica, scheduler = backgroundScheduler, topology } = this.#options;
     const { name } = config;
-    const tracker = new LineageTracker(this.#lineageOf(config, this.#recordOf(name), this.#identity), {
+    const tracker = new LineageTracker(this.#lineageOf(name, config, this.#identity), {
       name,
       scheduler,
       waitMs: topology.session.waitMs,
@@ -77,7 +77,7 @@ export class Lineages {
       const unwritten = parseDatabaseName(name) === null ? undefined : tracker.current;
       const declared = topology.keyspaces.find((each) => each.name === name) ?? replica.system?.adopted.get(name);
       const config = record?.config ?? declared ?? unwritten;
-      const lineage = config === undefined ? null : this.#lineageOf(config, record, cluster);
+      const lineage = config === undefined ? null : this.#lineageOf(name, config, cluster);
       if (lineage !== null && creationOf(record) === created) tracker.follow(lineage);
       else {
         this.#trackers.delete(tracker);
@@ -93,7 +93,7 @@ export class Lineages {
     if (system?.member.closed === true) return this.#lastIdentity ?? null;
     try {
       this.#lastIdentity = system === null ? null : readIdentity(system.member.reader);
-      this.#clusterRecoveredAt = system === null ? 0 : readRecoveredAt(system.member.reader);
+      this.#recovery = system === null ? null : readRecovery(system.member.reader);
     } catch (error) {
       if (!isDamage(error) || this.#lastIdentity === undefined) throw error;
     }
@@ -105,12 +105,13 @@ export class Lineages {
   }
 
   /** Derives a lineage from a record. The recovery of a partition begins a new history, as a creation does. */
-  #lineageOf({ hashSeed, partitions }: Layout, record: PlacedRecord | undefined, cluster: string | null): Lineage {
+  #lineageOf(name: string, { hashSeed, partitions }: Layout, cluster: string | null): Lineage {
+    const record = this.#recordOf(name);
     const created = record?.recoveredAt ?? creationOf(record);
     return {
       history: { cluster, created },
       creation: creationOf(record),
-      clusterRecoveredAt: this.#clusterRecoveredAt,
+      clusterRecoveredAt: this.#recovery?.keyspaces.includes(name) === true ? this.#recovery.revision : 0,
       partitions,
       hashSeed,
       isSplit: record?.isSplit === true,

@@ -3,9 +3,12 @@ import { createHash } from 'node:crypto';
 import type { KvReader, Operation } from '../../../kv/types.js';
 import type { RaftMember } from '../../groups/raft/member.js';
 import { submitTo } from '../metadata/record-store.js';
+import { parse } from '../metadata/records.js';
 
 /** Key of the cluster identity in the system group. Versions before peer protocol 7 replicate it and ignore it. */
 const IDENTITY_KEY = 'cluster';
+/** Key of the keyspaces that the last `kvorum recover` has kept. Releases up to 0.8 replicate it and ignore it. */
+const RECOVERED_KEY = 'recovered';
 /** Hex digits of the cluster identity: 40 bits tell a cluster from its predecessors, and keep ids short. */
 const IDENTITY_DIGITS = 10;
 
@@ -18,10 +21,21 @@ export function readIdentity(reader: KvReader): string | null {
   return item === undefined ? null : Buffer.from(item.source.subarray(item.start, item.end)).toString();
 }
 
-/** The revision at which `kvorum recover` last replaced the identity, which nothing else does; 0 if it never has. */
-export function readRecoveredAt(reader: KvReader): number {
-  const item = reader.get(IDENTITY_KEY);
-  return item === undefined || item.modRevision === item.createRevision ? 0 : item.modRevision;
+/** The last `kvorum recover`. */
+export interface ClusterRecovery {
+  /** The system group's revision at the recovery. */
+  readonly revision: number;
+  /** The keyspaces whose revisions were raised. A keyspace that the survivor had missed is not among them. */
+  readonly keyspaces: readonly string[];
+}
+
+export function readRecovery(reader: KvReader): ClusterRecovery | null {
+  const item = reader.get(RECOVERED_KEY);
+  return item === undefined ? null : { revision: item.modRevision, keyspaces: parse(item) as readonly string[] };
+}
+
+export function recoveredKeyspacesPut(keyspaces: readonly string[]): Operation {
+  return { op: 'put', key: RECOVERED_KEY, value: Buffer.from(JSON.stringify(keyspaces)) };
 }
 
 /** Derives an identity from `unique`, a text that no other cluster has. */

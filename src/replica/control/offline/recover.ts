@@ -36,9 +36,17 @@ import { SegmentedLog } from '../../../storage/wal/segmented-log.js';
 import { membershipCodec } from '../../../wire/membership-codec.js';
 import { isOfRecord } from '../../groups/groups.js';
 import { recoverLog } from '../../groups/ordered/recover.js';
-import { identityFrom, identityPut } from '../founding/cluster-identity.js';
+import { identityFrom, identityPut, recoveredKeyspacesPut } from '../founding/cluster-identity.js';
 import { reconcile } from '../../groups/raft/recover.js';
-import { recordOf, startOf, SYSTEM_GROUP } from '../metadata/records.js';
+import {
+  groupBetween,
+  groupsOfRecord,
+  recordOf,
+  startOf,
+  SYSTEM_GROUP,
+  type PlacedRecord,
+} from '../metadata/records.js';
+import { SPLIT_POINT } from '../splits/split.js';
 import type { StoppedDirectory, StoppedGroup } from './directory.js';
 import { declarationOf, foundersOf, readDeclarations } from '../founding/declared/declarations.js';
 import type { KvReader } from '../../../kv/types.js';
@@ -61,8 +69,11 @@ export interface GroupPlan {
   readonly members: readonly ReplicaId[];
   /** All other replicas that were ever members of the group. */
   readonly others: readonly ReplicaId[];
-  /** Builds the WAL records of the recovery; `folder` is the new identity of the data directory, and `revision` the group's new one. */
-  records(folder: string, revision?: Revision): readonly LogRecord[];
+  /**
+   * Builds the WAL records of the recovery. `folder` is the new identity of the data directory, and `revisions` has the new
+   * revision of each recovered group of users' keys.
+   */
+  records(folder: string, revisions?: ReadonlyMap<GroupId, Revision>): readonly LogRecord[];
   /**
    * The initial membership of a Raft group without a checkpoint, else null. Log replay starts from it, and the
    * rewritten IDENTITY file no longer records it.
@@ -106,7 +117,7 @@ function isInUse(self: ReplicaId, group: GroupId, metadata: KvReader | null): bo
   return declaration?.keptBy === undefined && partition < (declaration?.config?.partitions ?? 0);
 }
 
-/** A placed partition of which the replica holds no copy. */
+/** A partition of which the replica holds no copy. */
 export interface MissingPartition {
   readonly keyspace: string;
   readonly partition: number;
@@ -114,12 +125,25 @@ export interface MissingPartition {
 }
 
 /** The partitions that a recovery from this replica gives up, since it retires their holders. */
-export function missingPartitions(stopped: StoppedDirectory): readonly MissingPartition[] {
-  return recordsIn(stopped).flatMap(({ assignment = [], config }) =>
-    assignment.flatMap((holders, partition) =>
-      holders.includes(stopped.self) ? [] : { keyspace: config.name, partition, holders },
-    ),
+export function missingPartitions(stopped: StoppedDirectory, plans: readonly GroupPlan[]): readonly MissingPartition[] {
+  const { self } = stopped;
+  const members = plans.find(({ group }) => group === SYSTEM_GROUP)?.members ?? [];
+  return recordsIn(stopped).flatMap((record) =>
+    groupsOfRecord(record).flatMap((_, partition) => {
+      const holders = record.assignment?.[partition];
+      const isHere = holders?.includes(self) !== false;
+      if (isHere && !awaitsChild(stopped, record, partition)) return [];
+      const others = (holders ?? members).filter((id) => id !== self);
+      return { keyspace: record.config.name, partition, holders: others };
+    }),
   );
+}
+
+/** Whether the replica has missed a split, and has yet to fetch this child. Every complete child has a checkpoint. */
+function awaitsChild({ groups, self }: StoppedDirectory, record: PlacedRecord, partition: number): boolean {
+  if (record.isSplit !== true || record.config.engine !== 'raft') return false;
+  const child = groupBetween(record, partition, self);
+  return !groups.some(({ group, mark }) => group === child && (mark?.index ?? 0) >= SPLIT_POINT.index);
 }
 
 function planRaft({ identity, self }: StoppedDirectory, group: StoppedGroup): GroupPlan {
@@ -146,7 +170,7 @@ function planRaft({ identity, self }: StoppedDirectory, group: StoppedGroup): Gr
     members: [...new Set(own)],
     others: [...own, ...membership.removed].filter((id) => id !== self),
     formedWith: group.mark === null && first.voters.length > 0 ? first : null,
-    records: (folder, revision) => {
+    records: (folder, revisions = new Map()) => {
       const steps = stepsTo(self, membership, folder);
       const entries = steps.map((step, at): Entry => {
         const payload = membershipCodec.encode(step);
@@ -155,8 +179,9 @@ function planRaft({ identity, self }: StoppedDirectory, group: StoppedGroup): Gr
       const last = entries.at(-1);
       assert(last !== undefined, 'the last step gives the data directory its new identity');
       const placed = { index: last.index, membership: membershipCodec.decode(last.payload) };
-      if (group.group === SYSTEM_GROUP) entries.push(newIdentity(indexAfter(last.index), next, folder));
-      entries.push(...raising(revision, indexAfter(lastIndex, entries.length + 1), next));
+      if (group.group === SYSTEM_GROUP)
+        entries.push(newIdentity(indexAfter(last.index), next, folder, [...revisions.keys()]));
+      entries.push(...raising(revisions.get(group.group), indexAfter(lastIndex, entries.length + 1), next));
       return [
         ...restartOf(group, recovered.entries.length === 0 ? recovered : null),
         {
@@ -172,8 +197,10 @@ function planRaft({ identity, self }: StoppedDirectory, group: StoppedGroup): Gr
 }
 
 /** A recovery may use revisions a second time, so the cluster begins a new history: earlier positions are refused. */
-function newIdentity(index: LogIndex, entryTerm: Term, folder: string): Entry {
+function newIdentity(index: LogIndex, entryTerm: Term, folder: string, raised: readonly GroupId[]): Entry {
   const builder = new BatchBuilder();
+  const keyspaces = new Set(raised.map((group) => parseGroupId(group).keyspace));
+  builder.addCommand({ operations: [recoveredKeyspacesPut([...keyspaces])] });
   builder.addCommand({ operations: [identityPut(identityFrom(folder))] });
   builder.addCommand({ operations: [INTENTS_DELETE] }); // The survivor stays, even if it was leaving.
   return { index, term: entryTerm, kind: 'commands', payload: builder.take() };
@@ -307,8 +334,8 @@ function planSemisync(
     members: voters,
     others: members.slots.filter((id) => id !== self),
     formedWith: null,
-    records: (_folder, revision) => {
-      const entries = [...own, ...raising(revision, indexAfter(last.index, own.length + 1), next)];
+    records: (_folder, revisions) => {
+      const entries = [...own, ...raising(revisions?.get(group.group), indexAfter(last.index, own.length + 1), next)];
       return [
         ...restartOf(group, recovered.restarted ? recovered : null),
         {
@@ -371,7 +398,7 @@ export async function recoverAlone(
   const repair = withDirectoryId(identity.repair ?? NO_REPAIR, self, folder);
   const formation = { prepared: [{ id: self, folder }], formed: true, joining: false, removed };
   writeIdentity(fs, dir, { ...identity, folder, formation, history: identityFrom(folder), repair });
-  const records = plans.flatMap((plan) => plan.records(folder, revisions.get(plan.group)));
+  const records = plans.flatMap((plan) => plan.records(folder, revisions));
   await append(stopped, records);
   return copy;
 }

@@ -52,15 +52,15 @@ export function recordsIn(stopped: StoppedDirectory): readonly PlacedRecord[] {
 }
 
 /**
- * Whether the replica has deleted the group after a split, a move or a drop. The WAL keeps its compacted logs for a while,
- * which only the cluster metadata tells from those of a live group with a missing checkpoint.
+ * Whether the replica has deleted the group after a split, a move or a drop, or has begun to. The WAL then keeps a compacted
+ * log that no checkpoint covers. Only the cluster metadata tells such a group from a live one with missing checkpoint files.
  */
 export function wasDeleted(
   { replay, self }: StoppedDirectory,
   { group, keyspace, log, mark }: StoppedGroup,
   records: readonly PlacedRecord[],
 ): boolean {
-  if (mark !== null || group === SYSTEM_GROUP) return false;
+  if (group === SYSTEM_GROUP || (mark !== null && (log?.baseIndex ?? 0) <= mark.index)) return false;
   const logs =
     log === undefined
       ? [...replay.groups].flatMap(([id, each]) => (parseOriginLog(id)?.group === group ? each : []))

@@ -7,7 +7,12 @@ import { faultOf, mayFollow } from '../../../../../src/engines/raft/membership-r
 import { declarationsPut } from '../../../../../src/replica/control/founding/declared/declarations.js';
 import { SYSTEM_GROUP } from '../../../../../src/replica/control/metadata/records.js';
 import type { StoppedDirectory, StoppedGroup } from '../../../../../src/replica/control/offline/directory.js';
-import { planRecovery, stepsTo, type GroupPlan } from '../../../../../src/replica/control/offline/recover.js';
+import {
+  missingPartitions,
+  planRecovery,
+  stepsTo,
+  type GroupPlan,
+} from '../../../../../src/replica/control/offline/recover.js';
 import { BatchBuilder } from '../../../../../src/state-machine/index.js';
 import { EMPTY, exactly } from '../../../../fixtures/patterns.js';
 
@@ -86,6 +91,38 @@ t.test('an unfinished rebuild prevents a recovery, unless no topology declares i
   t.throws(() => plan('late/0'), { code: exactly('not_member'), message: /was rebuilding late/ });
   t.throws(() => plan('late/0', [N1], true), { code: exactly('not_member') }, 'a cancelled split keeps the group open');
   for (const groups of [plan('late/0', [N1]), plan('late/1'), plan('other/0')]) t.strictSame(groups, [SYSTEM_GROUP]);
+});
+
+/** The directory of n1 after it has applied the split of `app`, with these groups beside the system group. */
+function afterSplit(...stored: readonly object[]): StoppedDirectory {
+  const builder = new BatchBuilder();
+  const config = { name: 'app', engine: 'raft', partitions: 2, reads: 'linearizable' };
+  const value = Buffer.from(JSON.stringify({ config, database: 1, isOfTopology: true, isSplit: true }));
+  builder.addCommand({ operations: [{ op: 'put', key: 'keyspace/app', value }] });
+  const entries = [{ index: 1, term: 1, kind: 'commands', payload: builder.take() }];
+  const log = { hardState: { term: 1, vote: N1, commit: 1 }, baseIndex: 0, baseTerm: 0, entries };
+  const groups = [{ group: SYSTEM_GROUP, engine: 'raft', log, store: null, mark: null }, ...stored];
+  const identity = { formation: { prepared: [{ id: N1 }, { id: N2 }, { id: N3 }] } };
+  return { self: N1, identity, groups } as unknown as StoppedDirectory;
+}
+
+t.test('the children of a split that the survivor has yet to fetch are named as given up', async (t) => {
+  const child = (group: string, index: number) => ({ group, keyspace: 'app', engine: 'leaderless', mark: { index } });
+  const missingIn = (stopped: StoppedDirectory) => missingPartitions(stopped, planRecovery(stopped));
+  const lacking = (partition: number) => ({ keyspace: 'app', partition, holders: [N2, N3] });
+  t.strictSame(missingIn(afterSplit()), [lacking(0), lacking(1)]);
+  t.strictSame(missingIn(afterSplit(child('app~0x2/0', 1), child('app~0x2/1', 0))), [lacking(1)]);
+  t.strictSame(missingIn(afterSplit(child('app~0x2/0', 1), child('app~0x2/1', 9))), []);
+});
+
+t.test('a group whose deletion a crash has interrupted prevents no recovery', async (t) => {
+  const log = { hardState: null, memberships: null, baseIndex: 43, baseTerm: 1, entries: [] };
+  const cut = (group: string) => ({ group, keyspace: 'app', engine: 'raft', log, mark: { index: 42, term: 1 } });
+  t.strictSame(
+    planRecovery(afterSplit(cut('app/0'))).map(({ group }) => group),
+    [SYSTEM_GROUP],
+  );
+  t.throws(() => planRecovery(afterSplit(cut('app~0x2/0'))), { code: exactly('checkpoint_corrupt') }, 'a live group');
 });
 
 t.test('the most complete log is the one that raft would vote for', async (t) => {
