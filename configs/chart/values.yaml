@@ -87,7 +87,8 @@ archive:
   serviceAccountName: ''
   # An existing PersistentVolumeClaim, in place of a bucket.
   claimName: ''
-  keep: 7d
+  # How long past times stay restorable, such as 30d. If empty: as long as before, or 7d for a new archive.
+  keep: ''
   # Further pods are standbys. With a claim, they need one that several nodes can mount.
   replicas: 1
   resources:

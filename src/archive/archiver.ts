@@ -2,6 +2,7 @@
 import { isKvorumError, KvorumError } from '../base/errors/error.js';
 import { CatalogFollower, checkCluster, completeCatalog } from './catalog.js';
 import { Chains, type ChainTuning } from './chains.js';
+import { retentionOf } from './retention.js';
 import { isDamage, openArchive, type OpenedArchive } from './segments.js';
 import { CLAIM_MS, type ArchiveSource, type Catalog, type Report, type Verdict } from './source.js';
 import type { ArchiveTarget } from './target.js';
@@ -35,8 +36,8 @@ export const DEFAULT_TUNING: Tuning = {
 export interface ArchiverOptions extends TenureOptions {
   readonly source: ArchiveSource;
   readonly target: ArchiveTarget;
-  /** For how long past times stay restorable. */
-  readonly keepMs: number;
+  /** For how long past times stay restorable; if undefined, as long as the archive remembers. */
+  readonly keepMs: number | undefined;
   /** The time between two copies of a leaderless keyspace. */
   readonly copyEveryMs: number;
   /** Returns a random id of up to 32 digits and lower-case letters. */
@@ -61,9 +62,7 @@ export class Archiver {
 
   constructor(options: ArchiverOptions) {
     this.#options = options;
-    const tuning = { ...DEFAULT_TUNING, ...options.tuning };
-    // Only a whole chain expires, so a short window needs short chains.
-    this.#tuning = { ...tuning, chainMs: Math.min(tuning.chainMs, options.keepMs) };
+    this.#tuning = { ...DEFAULT_TUNING, ...options.tuning };
     this.#tenure = new Tenure(options);
   }
 
@@ -89,7 +88,7 @@ export class Archiver {
 
   /** Waits as a standby until the cluster grants the claim. */
   async #claim(tenure: Tenure): Promise<Claim> {
-    const { newWriter, onNotice, source, target } = this.#options;
+    const { keepMs, newWriter, onNotice, source, target } = this.#options;
     const writer = newWriter();
     const open = async (): Promise<Pick<Claim, 'catalog' | 'opened'>> => {
       const opened = await tenure.persist(`reading ${target.address}`, () =>
@@ -112,8 +111,10 @@ export class Archiver {
         this.#report({ writer, reports: contents?.summary.reports ?? 0 }),
       );
     const first = await open();
+    const retention = retentionOf(keepMs, first.opened.contents);
     for (let isSaid = false; this.#checked(await ask(first.opened)) === null; isSaid = true) {
-      if (!isSaid) onNotice(`standby: another archiver writes ${target.address}`);
+      if (!isSaid)
+        onNotice(`standby: another archiver writes ${target.address}. This one would go on ${retention.text}`);
       await tenure.sleep(this.#tuning.reportMs / 2);
     }
     // The previous archiver may have written until the claim was granted.
@@ -156,17 +157,19 @@ export class Archiver {
   }
 
   async #write(tenure: Tenure, { catalog, opened, reports, writer: id }: Claim): Promise<void> {
-    const { clock, copyEveryMs, keepMs, onNotice, source, target } = this.#options;
-    const tuning = this.#tuning;
+    const { clock, copyEveryMs, onNotice, source, target } = this.#options;
+    const { keepMs, text: keeping } = retentionOf(this.#options.keepMs, opened.contents);
+    // Only a whole chain expires, so a short window needs short chains.
+    const tuning = { ...this.#tuning, chainMs: Math.min(this.#tuning.chainMs, keepMs) };
     for (const { message } of opened.damage) onNotice(`${message}; the archive goes on from the state before it`);
-    onNotice(`archiving cluster ${catalog.cluster} to ${target.address}`);
+    onNotice(`archiving cluster ${catalog.cluster} to ${target.address}, ${keeping}`);
     const begun = {
       cluster: catalog.cluster,
       historyId: catalog.historyId,
       fromMs: Math.ceil(catalog.completeMs),
       catalogMs: 0,
     };
-    const summary = { ...(opened.contents?.summary ?? begun), reports };
+    const summary = { ...(opened.contents?.summary ?? begun), reports, keepMs };
     let claimedMs = clock.monotonicMs();
     const isClaimed = (): boolean => clock.monotonicMs() - claimedMs < CLAIM_MS;
     const writer = new ArchiveWriter({ target, tenure, writer: id, keepMs, isClaimed, tuning }, opened, summary);

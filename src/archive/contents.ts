@@ -104,6 +104,8 @@ export interface Summary {
   readonly catalogMs: number;
   /** The revision of the last drop that the lifetimes account for. */
   readonly dropRevision?: number;
+  /** The retention of the last archiver. The next one goes on with it, unless it is given another. */
+  readonly keepMs?: number;
 }
 
 export interface Contents {

@@ -5,6 +5,29 @@ import { BLOBS, originOf, SEGMENTS } from './objects.js';
 import type { Blob } from './blobs.js';
 import type { ArchiveTarget } from './target.js';
 
+const DAY_MS = 86_400_000;
+const NEW_KEEP_MS = 7 * DAY_MS;
+const UNITS_MS = Object.entries({ d: DAY_MS, h: 3_600_000, m: 60_000, s: 1000 });
+
+/** A duration as --keep takes it. */
+function keepText(keepMs: number): string {
+  const [unit, unitMs] = UNITS_MS.find(([, each]) => keepMs % each === 0) ?? ['s', 1000];
+  return `${keepMs / unitMs}${unit}`;
+}
+
+/** The retention that an archiver uses for `contents`, and its description for the operator. */
+export function retentionOf(
+  givenMs: number | undefined,
+  contents: Contents | null,
+): { readonly keepMs: number; readonly text: string } {
+  const rememberedMs = contents?.summary.keepMs;
+  const keepMs = givenMs ?? rememberedMs ?? NEW_KEEP_MS;
+  const text = `keeping ${keepText(keepMs)}`;
+  if (rememberedMs === undefined || rememberedMs === keepMs) return { keepMs, text };
+  const loss = keepMs < rememberedMs ? ', which deletes the older times' : '';
+  return { keepMs, text: `${text} instead of the archive's ${keepText(rememberedMs)}${loss}` };
+}
+
 export interface Expiry {
   /** The start of the window. */
   readonly fromMs: number;

@@ -49,7 +49,8 @@ After=network-online.target kvorum.service
 User=kvorum
 Environment=KVORUM_CA=${INSTALLED}/ca.crt KVORUM_CERT=${INSTALLED}/${OPERATOR}.crt KVORUM_KEY=${INSTALLED}/${OPERATOR}.key
 EnvironmentFile=${INSTALLED}/archive.env
-ExecStart=/usr/bin/node /opt/kvorum/node_modules/kvorum/dist/src/cli/kvorum.cjs archive run \${ARCHIVE_TARGET} --keep 7d --node ${nodesOf(hosts)}
+# A new archive keeps 7 days, and an existing one as long as before. To change that, add an option such as --keep 30d.
+ExecStart=/usr/bin/node /opt/kvorum/node_modules/kvorum/dist/src/cli/kvorum.cjs archive run \${ARCHIVE_TARGET} --node ${nodesOf(hosts)}
 Restart=always
 RestartSec=5
 TimeoutStopSec=60

@@ -15,7 +15,7 @@ t.test('kvorum init writes the unit of the archiver, and --anew points it at the
   t.matchStrict(created, { exit: 0, stderr: /shop\/archiver\/kvorum-archive\.service/ });
   const unit = readFileSync(unitPath, 'utf8');
   const nodes = 'https://db1:8101,https://10.0.0.2:8101,https://[fd00::3]:8101';
-  t.equal(commandOf(unit), `archive run \${ARCHIVE_TARGET} --keep 7d --node ${nodes}`);
+  t.equal(commandOf(unit), `archive run \${ARCHIVE_TARGET} --node ${nodes}`, 'no default shortens the retention');
   t.notMatch(unit, /AWS_|KVORUM_TOKEN/, 'every user may read a unit');
   t.equal(statSync(environmentPath).mode & 0o777, 0o600);
   t.matchStrict(readFileSync(environmentPath, 'utf8'), /^ARCHIVE_TARGET=$/m);
@@ -26,7 +26,7 @@ t.test('kvorum init writes the unit of the archiver, and --anew points it at the
   const limitsOf = (text: string): unknown => text.match(/^(?:Protect|Private|Restrict|NoNew|Capability|UMask).*/gm);
   t.strictSame(limitsOf(unit), limitsOf(ofReplicas), 'the archiver is confined as replicas are');
 
-  writeFileSync(unitPath, unit.replace('--keep 7d', '--keep 30d'));
+  writeFileSync(unitPath, unit.replace(' --node ', ' --keep 30d --node '));
   writeFileSync(environmentPath, 'ARCHIVE_TARGET=s3://bucket/shop\n');
   t.hasStrict(await run(['init', '--hosts', 'db4', '--anew'], { cwd }), { exit: 0 });
   t.equal(

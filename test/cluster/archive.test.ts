@@ -22,8 +22,8 @@ function addressOf({ nodes }: Cluster): string {
   return nodes[0]?.endpoints.http ?? '';
 }
 
-function archiverOf(t: Test, target: string, cluster: Cluster): Server {
-  const archiver = new Server(['run', target, '--node', addressOf(cluster)], {}, undefined, 'archive');
+function archiverOf(t: Test, target: string, cluster: Cluster, ...flags: readonly string[]): Server {
+  const archiver = new Server(['run', target, '--node', addressOf(cluster), ...flags], {}, undefined, 'archive');
   t.teardown(() => archiver.kill());
   return archiver;
 }
@@ -58,7 +58,7 @@ t.test('an archive undoes mistakes, and restores a lost cluster', async (t) => {
   const redis = await redisClientOf(t, cluster.nodes[0]);
   await redis.ask('SET', 'user:1', 'in the snapshot');
   await (await redisClientOf(t, cluster.nodes[0], 'likes')).ask('SET', 'like', 'copied');
-  const first = archiverOf(t, target, cluster);
+  const first = archiverOf(t, target, cluster, '--keep', '30d');
   await caughtUp(target);
   const second = archiverOf(t, target, cluster);
   await second.until('stderr', /^standby/);
@@ -79,6 +79,7 @@ t.test('an archive undoes mistakes, and restores a lost cluster', async (t) => {
   await redis.ask('SET', 'user:2', 'newer');
   await kvorum('keyspace', 'drop', 'late', '--yes');
   const { deletions, restorable } = await caughtUp(target);
+  await second.until('stderr', /^archiving cluster .*, keeping 30d$/m);
   const listed = deletions.map(({ action, keyspaces }) => `${action} ${keyspaces.join()}`);
   t.strictSame(listed.toSorted(), ['drop late', 'flush default', 'range default']);
   const before = (wanted: string): string => deletions.find(({ action }) => action === wanted)?.before ?? '';

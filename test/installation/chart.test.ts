@@ -130,7 +130,7 @@ t.test('it runs the archiver on request, for a bucket or a volume', WITH_HELM, a
   const { spec } = find(await helm.render(OWN_SECRETS, '--set=archive.claimName=disk'), 'Deployment', 'kv-archive');
   t.strictSame(spec.strategy, { type: 'Recreate' });
   t.strictSame(spec.template.spec.volumes.at(-1), { name: 'archive', persistentVolumeClaim: { claimName: 'disk' } });
-  t.strictSame(spec.template.spec.containers[0].command.slice(3), ['/archive/kv', '--keep', '7d']);
+  t.strictSame(spec.template.spec.containers[0].command.slice(3), ['/archive/kv'], 'no default shortens the retention');
 
   await t.rejects(helm.render(bucket, '--set=archive.claimName=disk'), /not both/);
   await t.rejects(helm.render('--set=archive.keep=7'), /specifications of the schema/);

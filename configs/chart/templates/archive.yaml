@@ -37,8 +37,10 @@ spec:
             - archive
             - run
             - {{ $archive.target | default (print "/archive/" (include "kvorum.name" .)) | quote }}
+            {{- with $archive.keep }}
             - --keep
-            - {{ $archive.keep | default "7d" | quote }}
+            - {{ quote . }}
+            {{- end }}
           env: {{- include "kvorum.commandEnv" . | nindent 12 }}
           {{- with $archive.existingSecret }}
           envFrom: [{ secretRef: { name: {{ quote . }} } }]

@@ -45,17 +45,16 @@ export function archiveCommand(): Command {
 }
 
 interface RunFlags {
-  readonly keep: number;
+  readonly keep?: number;
   readonly copyEvery: number;
 }
 
 function runCommand(): Command {
-  const durationOption = (flags: string, description: string, usual: string): Option =>
-    new Option(flags, description).argParser(duration).default(duration(usual), usual);
+  const copyEvery = new Option('--copy-every <time>', 'the time between copies of a leaderless keyspace');
   return clientCommand('run', 'Archive the cluster until Ctrl-C; a second archiver of the target is a standby')
     .argument('<target>', TARGET)
-    .addOption(durationOption('--keep <time>', 'how long past times stay restorable', '7d'))
-    .addOption(durationOption('--copy-every <time>', 'the time between copies of a leaderless keyspace', '1h'))
+    .option('--keep <time>', 'how long past times stay restorable (default: as before; 7d for a new archive)', duration)
+    .addOption(copyEvery.argParser(duration).default(duration('1h'), '1h'))
     .addHelpText('after', examples('archive run s3://bucket/shop --keep 30d', 'archive run /mnt/archive/shop'))
     .action(run);
 }

@@ -22,6 +22,7 @@ import { VirtualCluster, type TopologyFields } from '../../fixtures/virtual-clus
 
 /** Times in the archive are whole milliseconds, and a batch may be moved behind the end of a read. */
 const ROUNDING_MS = 2;
+const DAY_MS = 86_400_000;
 
 class Archived {
   readonly cluster: VirtualCluster;
@@ -78,7 +79,7 @@ class Archived {
     throw failure;
   }
 
-  run(): Promise<void> {
+  run(keepMs?: number): Promise<void> {
     const archiver = new Archiver({
       ...this.cluster.time,
       source: {
@@ -98,7 +99,7 @@ class Archived {
         readCopy: (partition) => localSource(this.router).readCopy(partition),
       },
       target: this.#target,
-      keepMs: 3_600_000,
+      keepMs,
       copyEveryMs: 3_600_000,
       newWriter: () => `w${++this.#writers}`,
       onNotice: (text) => this.notices.push(text),
@@ -200,7 +201,7 @@ for (const engine of ['raft', 'semisync']) {
     t.strictSame([drop?.action, drop?.keyspaces, drop?.detail, others], ['drop', ['shop'], '', []]);
     t.equal(restorableSpans(after)[0]?.[1], drop?.beforeMs);
     t.strictSame(await archived.keysAt(after, drop!.beforeMs), new Set(archived.writes.map(({ key }) => key)));
-    t.strictSame(archived.notices, ['archiving cluster local to s3://simulated/archive']);
+    t.strictSame(archived.notices, ['archiving cluster local to s3://simulated/archive, keeping 7d']);
   });
 }
 
@@ -406,4 +407,41 @@ t.test('an archiver refuses a target whose contents are unreadable', async (t) =
   await archived.stop();
   archived.objects.delete([...archived.objects.keys()].find((name) => name.startsWith('log/'))!);
   await t.rejects(archived.run(), { code: /^archive_damaged$/, message: /new prefix/ });
+});
+
+t.test('the archive remembers its retention for a run and a standby that are given none', async (t) => {
+  const archived = await Archived.start(t);
+  const lastNotice = async (): Promise<string | undefined> => {
+    await archived.caughtUp();
+    return archived.notices.at(-1)?.replace(/^.*s3:\/\/simulated\/archive[,.] /, '');
+  };
+  const restart = async (keepMs?: number): Promise<string | undefined> => {
+    await archived.stop();
+    void archived.run(keepMs);
+    return await lastNotice();
+  };
+  t.equal(await lastNotice(), 'keeping 7d');
+  t.equal(await restart(30 * DAY_MS), "keeping 30d instead of the archive's 7d");
+  t.equal(await restart(), 'keeping 30d');
+  t.equal(await restart(30 * DAY_MS), 'keeping 30d');
+
+  const stopWriter = archived.stop;
+  for (const [keepMs, said] of [
+    [DAY_MS, "keeping 1d instead of the archive's 30d, which deletes the older times"],
+    [undefined, 'keeping 30d'],
+  ] as const) {
+    const count = archived.notices.length;
+    void archived.run(keepMs);
+    await archived.cluster.until('the standby', () => archived.notices.length > count);
+    t.equal(await lastNotice(), `This one would go on ${said}`);
+    if (keepMs !== undefined) await archived.stop();
+  }
+  await stopWriter();
+  t.equal(await lastNotice(), 'keeping 30d');
+
+  // A window of seconds shows that the remembered retention is also the one by which times expire.
+  t.equal(await restart(4000), "keeping 4s instead of the archive's 30d, which deletes the older times");
+  t.equal(await restart(), 'keeping 4s');
+  const pastMs = await archived.between();
+  await archived.cluster.until('the expiry', async () => (await archived.contents())!.summary.fromMs > pastMs);
 });
