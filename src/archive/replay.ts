@@ -128,7 +128,8 @@ export async function replayChains(
     });
     for (const block of segment?.blocks ?? []) {
       const partition = partitions.get(block.chain);
-      if (partition === undefined || partition.isDone) continue;
+      // A chain that a survey has cut ends before its later blocks.
+      if (partition === undefined || isOver(partition)) continue;
       if (block.after !== partition.index) throw incomplete(partition);
       await applyBlock(partition, block, atMs, all);
       onProgress?.(block.batches.length);
@@ -136,7 +137,7 @@ export async function replayChains(
     for (const record of segment?.records ?? []) {
       const partition = partitions.get(record.id);
       if (partition === undefined || record.kind !== 'chain' || record.toMs < atMs) continue;
-      if (!partition.isDone && record.cursor.index !== partition.index) throw incomplete(partition);
+      if (!isOver(partition) && record.cursor.index !== partition.index) throw incomplete(partition);
       partition.isDone = true;
     }
     if (all.every(isOver)) break;

@@ -5,7 +5,7 @@ import { Command, Option } from 'commander';
 import { Archiver } from '../../archive/archiver.js';
 import { isUsable, recordsOf, type Chain } from '../../archive/contents.js';
 import { replayChains } from '../../archive/replay.js';
-import { surveyArchive } from '../../archive/survey.js';
+import { surveyArchive, surveyRest, type Survey } from '../../archive/survey.js';
 import type { ArchiveTarget } from '../../archive/target.js';
 import { systemClock } from '../../base/clock.js';
 import { isKvorumError, KvorumError } from '../../base/errors/error.js';
@@ -96,18 +96,20 @@ async function run(address: string, { copyEvery, keep }: RunFlags, command: Comm
   }
 }
 
-function print(command: Command, overview: Overview): void {
+function print(command: Command, overview: Overview, footer = ''): void {
   if (wantsJson(command)) printJson(overview);
-  else process.stdout.write(overviewText(overview));
+  else process.stdout.write(overviewText(overview) + footer);
 }
+
+const UNCHECKED = '\nA damaged object may go unnoticed here: only kvorum archive verify reads them all.\n';
 
 function showCommand(): Command {
   return new Command('show')
     .description('List the restorable times, the gaps, and the time before each flush, drop or deletion of a range')
     .argument('<target>', TARGET)
-    .addHelpText('after', examples('archive show s3://bucket/shop'))
+    .addHelpText('after', UNCHECKED + examples('archive show s3://bucket/shop'))
     .action((address: string, _flags: unknown, command: Command) =>
-      withArchive(address, async (target, found) => print(command, await overviewOf(target, found, false))),
+      withArchive(address, async (target, found) => print(command, await overviewOf(target, found, false), UNCHECKED)),
     );
 }
 
@@ -116,7 +118,9 @@ function verifyCommand(): Command {
     .description('Read and replay the whole archive, without changing it')
     .argument('<target>', TARGET)
     .addHelpText('after', examples('archive verify s3://bucket/shop'))
-    .action(verify);
+    .action((address: string, _flags: unknown, command: Command) =>
+      withArchive(address, (target, found) => verify(target, found, command), { allowsUnreadable: true }),
+    );
 }
 
 /** Groups the chains so that no group has two of one partition. A replay of a group then needs room for the data only once. */
@@ -132,30 +136,29 @@ function generationsOf(chains: readonly Chain[]): readonly (readonly Chain[])[] 
   return generations;
 }
 
-function verify(address: string, _flags: unknown, command: Command): Promise<void> {
-  return withArchive(address, async (target, found) => {
-    const progress = new Progress();
-    let objects = 0;
-    const onObject = (): void => {
-      objects++;
-      progress.show(() => `read ${objects} objects`);
-    };
-    try {
-      const { contents, damage } = await surveyArchive(target, found, onObject);
-      const generations = generationsOf(recordsOf(contents, 'chain').filter(isUsable));
-      for (const [at, chains] of generations.entries()) {
-        const onProgress = (): void => progress.show(() => `replaying ${at + 1} of ${generations.length}`);
-        await withStores((newStore) => replayChains(chains, Infinity, { target, contents, newStore, onProgress }));
-      }
-      progress.end();
-      print(command, await overviewOf(target, { contents, damage }, true));
-      if (damage.length > 0)
-        throw new KvorumError('archive_damaged', `${target.address} has damaged or missing objects: ${damage.length}`);
-      progress.line(`verified in ${progress.seconds.toFixed(1)} s`);
-    } finally {
-      progress.end();
+async function verify(target: ArchiveTarget, found: Survey, command: Command): Promise<void> {
+  const progress = new Progress();
+  let objects = 0;
+  const onObject = (): void => {
+    objects++;
+    progress.show(() => `read ${objects} objects`);
+  };
+  try {
+    const survey = await surveyArchive(target, found, onObject);
+    const { contents, damage } = found.damage.length === 0 ? survey : await surveyRest(target, survey, onObject);
+    const generations = generationsOf(recordsOf(contents, 'chain').filter(isUsable));
+    for (const [at, chains] of generations.entries()) {
+      const onProgress = (): void => progress.show(() => `replaying ${at + 1} of ${generations.length}`);
+      await withStores((newStore) => replayChains(chains, Infinity, { target, contents, newStore, onProgress }));
     }
-  });
+    progress.end();
+    print(command, await overviewOf(target, { contents, damage }, true));
+    if (damage.length > 0)
+      throw new KvorumError('archive_damaged', `${target.address} has damaged or missing objects: ${damage.length}`);
+    progress.line(`verified in ${progress.seconds.toFixed(1)} s`);
+  } finally {
+    progress.end();
+  }
 }
 
 function forgetCommand(): Command {

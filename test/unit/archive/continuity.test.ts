@@ -1,6 +1,8 @@
 /** A production archiver beside a virtual cluster: the times around creations, splits, drops and forced promotions. */
 import { Buffer } from 'node:buffer';
 import { randomBytes } from 'node:crypto';
+import { mkdirSync, writeFileSync } from 'node:fs';
+import { dirname, join } from 'node:path';
 import t, { type Test } from 'tap';
 import { archivesOf, forgetArchive } from '../../../src/api/archive-records.js';
 import { localSource } from '../../../src/api/archive-source.js';
@@ -9,20 +11,25 @@ import { Archiver } from '../../../src/archive/archiver.js';
 import { recordsOf, type Contents } from '../../../src/archive/contents.js';
 import { deletionsOf, planAt, restorableSpans } from '../../../src/archive/coverage.js';
 import { backupAt } from '../../../src/archive/replay.js';
-import { openArchive } from '../../../src/archive/segments.js';
+import { openArchive, readSegment } from '../../../src/archive/segments.js';
 import { DOUBTFUL_BREAKS, type ArchiveSource } from '../../../src/archive/source.js';
 import type { ArchiveTarget } from '../../../src/archive/target.js';
 import { KvorumError } from '../../../src/base/errors/error.js';
 import { commandOf } from '../../../src/api/resp/across/move-side.js';
+import type { Overview } from '../../../src/cli/transfer/archive/overview.js';
 import { frozenTarget } from '../../../src/lab/sim/clients/archive/target.js';
 import { adminOf } from '../../../src/replica/routing/keyspace-admin.js';
 import { SimulatedFileSystem } from '../../../src/storage/memory/simulated-file-system.js';
 import { RunHost, RunStore } from '../../../src/storage/runs/index.js';
+import { run } from '../../cli/program.js';
+import { testDirectory } from '../../fixtures/test-directory.js';
 import { VirtualCluster, type TopologyFields } from '../../fixtures/virtual-cluster.js';
 
 /** Times in the archive are whole milliseconds, and a batch may be moved behind the end of a read. */
 const ROUNDING_MS = 2;
 const DAY_MS = 86_400_000;
+
+t.setTimeout(300_000);
 
 class Archived {
   readonly cluster: VirtualCluster;
@@ -444,4 +451,69 @@ t.test('the archive remembers its retention for a run and a standby that are giv
   t.equal(await restart(), 'keeping 4s');
   const pastMs = await archived.between();
   await archived.cluster.until('the expiry', async () => (await archived.contents())!.summary.fromMs > pastMs);
+});
+
+t.test('verify names each lost object, and lists the times that are left', async (t) => {
+  const archived = await Archived.start(t);
+  const segments = (): string[] => [...archived.objects.keys()].filter((name) => name.startsWith('log/')).sort();
+  /** Resolves to the segment that holds the write. */
+  const write = async (keyspace: string): Promise<string> => {
+    await archived.put(keyspace);
+    await archived.caughtUp();
+    const { key } = archived.writes.at(-1)!;
+    for (const name of segments()) {
+      const { blocks } = await readSegment(frozenTarget(archived.objects), name);
+      if (blocks.some(({ batches }) => Buffer.from(batches).includes(key))) return name;
+    }
+    throw new Error(`no segment has ${key}`);
+  };
+  await write('default');
+  const lost = await write('default');
+  await write('default');
+  // An intact chain that begins later makes the replay go on past the lost segment.
+  await archived.router.system!.create('late', {});
+  await write('late');
+  await archived.stop();
+  void archived.run();
+  await archived.caughtUp();
+  const full = segments().find((name) => name.endsWith('w2'))!;
+  for (let count = 0; count < 3; count++) await write('late');
+  await archived.router.system!.create('last', {});
+  await write('last');
+  await archived.stop();
+
+  const verify = async (t: Test, missing: readonly string[], damaged: readonly string[]) => {
+    const folder = testDirectory(t);
+    for (const [name, object] of archived.objects) {
+      mkdirSync(dirname(join(folder, name)), { recursive: true });
+      if (!missing.includes(name)) writeFileSync(join(folder, name), damaged.includes(name) ? 'torn' : object);
+    }
+    const { exit, stdout } = await run(['archive', 'verify', folder, '-o', 'json']);
+    t.equal(exit, 9);
+    const { damage, restorable } = JSON.parse(stdout) as Overview;
+    const named = damage.map((text) => text.replace(/^The object (\S+) of .* is /, '$1 ')).sort();
+    return { folder, named, restorable };
+  };
+  for (const what of ['missing', 'damaged']) {
+    await t.test(`a ${what} segment before a full one`, async (t) => {
+      const { folder, named, restorable } = await (what === 'missing' ? verify(t, [lost], []) : verify(t, [], [lost]));
+      t.strictSame([named, restorable.length], [[`${lost} ${what}`], 1]);
+      const { stdout } = await run(['export', folder, '--at', restorable[0]!.to]);
+      t.strictSame(stdout.match(/key-\d+-/g), ['key-0-']);
+      t.matchStrict((await run(['archive', 'show', folder])).stdout, /only kvorum archive verify reads them all/);
+    });
+  }
+  await t.test('objects behind the end of the contents', async (t) => {
+    const [one = '', other = ''] = segments().filter((name) => name > full);
+    const chain = recordsOf((await archived.contents())!, 'chain').find(({ place }) => place.keyspace === 'last');
+    const blob = `${chain?.snapshot?.name}.0`;
+    const { named, restorable } = await verify(t, [one, other], [blob]);
+    t.strictSame(named, [`${blob} damaged`, `${one.replace('w2', '*')} missing`, `${other} missing`]);
+    t.equal(restorable.length, 1);
+  });
+  await t.test('all full segments', async (t) => {
+    const [first = ''] = segments();
+    const { named, restorable } = await verify(t, [first], [full]);
+    t.strictSame([named, restorable], [[`${first} missing`, `${full} damaged`], []]);
+  });
 });

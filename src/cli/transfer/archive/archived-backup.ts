@@ -87,15 +87,26 @@ export async function withSources(
   }
 }
 
-/** Opens an archive for reading. Throws if the target has none. */
+/** Stands for contents that damage has made unreadable. They restore no time. */
+const NO_CONTENTS: Contents = {
+  summary: { cluster: '', historyId: null, reports: 0, fromMs: 1, catalogMs: 0 },
+  records: new Map(),
+  segments: [],
+};
+
+/** Opens an archive for reading. Throws if the target has none, or unless `allowsUnreadable`, if its contents are lost. */
 export async function withArchive<Result>(
   address: string,
   use: (target: ArchiveTarget, found: Survey) => Promise<Result>,
+  { allowsUnreadable = false } = {},
 ): Promise<Result> {
   const target = await openTarget(address);
   try {
-    const { contents, damage } = await openArchive(target);
+    const { contents, damage } = await openArchive(target).catch((error: Error) =>
+      isDamage(error) ? { contents: null, damage: [error] } : Promise.reject(error),
+    );
     if (contents !== null) return await use(target, { contents, damage });
+    if (allowsUnreadable && damage.length > 0) return await use(target, { contents: NO_CONTENTS, damage });
     throw (
       damage[0] ??
       new KvorumError(

@@ -17,6 +17,7 @@ interface Period {
 /** The JSON output. Times are ISO 8601 in UTC, as --at takes them. */
 export interface Overview {
   readonly target: string;
+  /** Empty if damage has made the contents unreadable. */
   readonly cluster: string;
   readonly objects: number;
   readonly bytes: number;
@@ -120,7 +121,9 @@ export function overviewText({
     times.at(-1) ?? '',
   ]);
   const sections = [
-    visible(`archive of cluster ${cluster}: ${bytesText(bytes)} in ${objects} objects`),
+    visible(
+      `${cluster === '' ? 'unreadable archive' : `archive of cluster ${cluster}`}: ${bytesText(bytes)} in ${objects} objects`,
+    ),
     periods.length === 0 ? 'no time can be restored' : formatTable(['from', 'to', ''], periods),
     undone.length > 0 && formatTable(['just before', 'command', 'keyspaces'], undone),
     restorable.length > 0 && 'A command appears here about 5 s after it has run.',
