@@ -22,6 +22,8 @@ const TROUBLE_CHARACTERS_MAX = 500;
 export interface ArchiveRecord extends Pick<Report, 'reports' | 'restorableToMs' | 'target' | 'trouble'> {
   /** The archiver that has the claim; null after it has stopped. */
   readonly writer: string | null;
+  /** The cluster's history id when the archive was begun. A recovery gives the cluster another one. */
+  readonly historyId?: string | null;
   /** The cluster times of the first report and of the last one. */
   readonly sinceMs: number;
   readonly reportedMs: number;
@@ -50,7 +52,8 @@ export function archivesOf(router: Router): readonly ArchiveRecord[] {
 }
 
 /** The record after `report`; null if another archiver has the claim. */
-function recordAfter(all: readonly ArchiveRecord[], report: Report, nowMs: number): ArchiveRecord | null {
+function recordAfter(all: readonly ArchiveRecord[], report: Report, router: Router): ArchiveRecord | null {
+  const nowMs = Math.floor(router.nowMs());
   const { target, writer } = report;
   const stored = all.find((record) => record.target === target);
   if (stored === undefined && all.length >= ARCHIVES_MAX) {
@@ -60,12 +63,15 @@ function recordAfter(all: readonly ArchiveRecord[], report: Report, nowMs: numbe
   // A report from the future is void too, so that a clock which steps back does not prolong the claim.
   if (stored !== undefined && (stored.writer ?? writer) !== writer && Math.abs(nowMs - stored.reportedMs) < CLAIM_MS)
     return null;
+  // An archiver that outlives a recovery may report once more before it notices.
+  const writtenId = stored?.restorableToMs === null ? null : stored?.historyId;
   return {
     target,
     writer: report.isLast ? null : writer,
     reports: Math.max(stored?.reports ?? 0, report.reports) + 1,
     restorableToMs: report.restorableToMs ?? stored?.restorableToMs ?? null,
     trouble: report.trouble?.slice(0, TROUBLE_CHARACTERS_MAX) ?? null,
+    historyId: writtenId ?? router.historyId ?? null,
     sinceMs: Math.min(stored?.sinceMs ?? nowMs, nowMs),
     reportedMs: nowMs,
   };
@@ -77,7 +83,7 @@ function granted({ reports, restorableToMs }: ArchiveRecord): Verdict {
 
 /** Never `foreign`: the archiver may have reported to other replicas meanwhile. */
 function reportInMemory(router: Router, report: Report): Verdict {
-  const record = recordAfter(archivesOf(router), report, Math.floor(router.nowMs()));
+  const record = recordAfter(archivesOf(router), report, router);
   if (record === null) return { kind: 'standby' };
   IN_MEMORY.set(router, (IN_MEMORY.get(router) ?? new Map<string, ArchiveRecord>()).set(report.target, record));
   return granted(record);
@@ -99,7 +105,7 @@ export async function reportArchive(router: Router, report: Report): Promise<Ver
     }));
     if (all.some(({ reports, target }) => target === report.target && reports < report.reports))
       return { kind: 'foreign' };
-    const record = recordAfter(all, report, Math.floor(router.nowMs()));
+    const record = recordAfter(all, report, router);
     if (record === null) return { kind: 'standby' };
     const condition =
       revision === undefined ? ({ kind: 'absent' } as const) : ({ kind: 'revision', revision } as const);

@@ -36,13 +36,20 @@ export function archiveViews(router: Router): readonly ArchiveView[] {
 }
 
 /** The text names no age, so that all replicas give the same one. */
-function detailOf({ is_running: isRunning, restorable_to_ms: toMs, target, trouble }: ArchiveView): string {
+function detailOf(
+  { is_running: isRunning, restorable_to_ms: toMs, target, trouble }: ArchiveView,
+  isRecovered: boolean,
+): string {
   const state =
     toMs === null
       ? 'has reported no restorable time yet'
       : `restores the cluster only up to ${new Date(toMs).toISOString()}`;
   // Only a plain address is safe to paste into a shell.
   const word = /^[\w/:.@-]+$/.test(target) ? target : '<target>';
+  if (isRecovered)
+    return visible(
+      `${target} ${state}. It is from before a recovery, and cannot be continued: start \`kvorum archive run\` with a new directory or prefix, and run \`kvorum archive forget ${word}\`, which deletes no object`,
+    );
   const advice = isRunning
     ? `Its archiver runs, ${trouble === null ? 'and reports no error: it is still taking snapshots, or cannot keep up' : 'and goes on once its error is mended'}`
     : `No archiver writes it: start \`kvorum archive run ${word}\`, or if the archive is gone for good, run \`kvorum archive forget ${word}\``;
@@ -52,6 +59,10 @@ function detailOf({ is_running: isRunning, restorable_to_ms: toMs, target, troub
 }
 
 export function archiveWarnings(router: Router): readonly Warning[] {
-  const behind = archiveViews(router).filter(({ lag_ms: lagMs }) => lagMs > BEHIND_MS);
-  return behind.map((view) => ({ name: 'archive_behind', detail: detailOf(view) }));
+  const { historyId = null } = router;
+  return archivesOf(router).flatMap((record) => {
+    const view = viewOf(record, router.nowMs());
+    const isRecovered = historyId !== null && (record.historyId ?? historyId) !== historyId;
+    return view.lag_ms > BEHIND_MS ? { name: 'archive_behind', detail: detailOf(view, isRecovered) } : [];
+  });
 }

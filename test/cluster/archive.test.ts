@@ -2,12 +2,14 @@ import { cpSync, readdirSync, rmSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import type { Overview } from '../../src/cli/transfer/archive/overview.js';
+import { clusterSource } from '../../src/cli/transfer/archive/cluster-source.js';
 import { connect } from '../../src/client/client.js';
 import type { Cluster } from '../../src/host/cluster.js';
 import { run, Server, type Outcome } from '../cli/program.js';
+import { start } from '../fixtures/database-cluster.js';
 import { containing } from '../fixtures/patterns.js';
 import { testDirectory } from '../fixtures/test-directory.js';
-import { until } from '../fixtures/until.js';
+import { retryUntil, until } from '../fixtures/until.js';
 import { redisClientOf, startCalmCluster } from './calm-cluster.js';
 
 t.setTimeout(600_000);
@@ -164,4 +166,30 @@ t.test('an archive undoes mistakes, and restores a lost cluster', async (t) => {
       );
     }
   });
+});
+
+t.test('after a recovery, doctor advises a new target for the archiver', async (t) => {
+  const cluster = await start(t, { default: {} }, 1);
+  const report = (target: string): Promise<unknown> => {
+    const stopped = { target, writer: 'a', reports: 0, restorableToMs: 1000, trouble: null, isLast: true };
+    return retryUntil('the report', () => clusterSource(cluster.client('n1')).report(stopped));
+  };
+  const adviceFor = async (target: string): Promise<string | undefined> => {
+    const { warnings = [] } = await cluster.client('n1').status();
+    return warnings.find(({ detail }) => detail.startsWith(target))?.detail;
+  };
+  await report('/old');
+  t.matchStrict(await adviceFor('/old'), containing('start `kvorum archive run /old`'));
+  await cluster.stopAll('drain');
+  t.hasStrict(await run(['recover', join(cluster.dataDir, 'n1'), '--yes']), { exit: 0 });
+  await cluster.start('n1');
+  await cluster.ready(['n1']);
+  await report('/new');
+  t.matchStrict(await adviceFor('/new'), containing('start `kvorum archive run /new`'));
+  const advice =
+    '/old restores the cluster only up to 1970-01-01T00:00:01.000Z. It is from before a recovery, and cannot be continued: ' +
+    'start `kvorum archive run` with a new directory or prefix, and run `kvorum archive forget /old`, which deletes no object';
+  t.equal(await adviceFor('/old'), advice);
+  await report('/old');
+  t.equal(await adviceFor('/old'), advice, 'also after a late report of the old archiver');
 });
