@@ -142,6 +142,9 @@ t.test('an archive undoes mistakes, and restores a lost cluster', async (t) => {
     t.matchStrict((await kvorum('archive', 'run', mistyped)).stderr, /unmounted does not exist/);
     t.matchStrict((await kvorum('archive', 'run', join(folder, 'data', 'n1'))).stderr, /data directory of a replica/);
     t.matchStrict((await run(['export', mistyped, '--at', '1 hour ago'])).stderr, /no such file or directory/);
+    const empty = testDirectory(t);
+    for (const time of [[], ['--at', '1 hour ago']])
+      t.matchStrict((await kvorum('restore', empty, ...time)).stderr, /is a directory that holds no archive/);
   });
 
   await t.test('damage is named, and the times before it stay', async (t) => {

@@ -62,6 +62,18 @@ export function refuseTime(at: number | undefined, source?: string): void {
   throw new KvorumError('usage', `--at needs an archive, and ${source ?? 'the running cluster'} is none`);
 }
 
+/** Throws `file_unusable` if a source that is no archive is a directory. */
+function refuseDirectory(source: string): void {
+  if (source === '-' || !existsSync(source) || !statSync(source).isDirectory()) return;
+  try {
+    accessSync(source, constants.R_OK | constants.X_OK);
+  } catch (error) {
+    throw failureOf(error);
+  }
+  const detail = `${source} is a directory that holds no archive: check its path and its mount, or name a backup file`;
+  throw new KvorumError('file_unusable', detail);
+}
+
 /** Gives `use` the backup files that the arguments of `restore` or `export` name, or the replayed state of an archive. */
 export async function withSources(
   sources: readonly string[],
@@ -70,6 +82,7 @@ export async function withSources(
 ): Promise<void> {
   const address = sources.find(isArchive);
   if (address === undefined) {
+    for (const source of sources) refuseDirectory(source);
     refuseTime(wanted.at, sources[0]);
     return await withBackups(sources, use);
   }
