@@ -48,6 +48,10 @@ t.test('--missing undoes a flush and keeps newer writes, and --prefix selects ke
 
   t.hasStrict(await restore('--prefix', 'é:'), { keys: 5 }, 'keys of other prefixes are not in the way');
   t.matchStrict(await kvorum('restore', full, later, '--prefix', 'é:'), { exit: 6, stderr: /with this prefix/ });
+  t.matchStrict(
+    (await kvorum('restore', full)).stderr,
+    /already\. --missing .*--overwrite\n[^]*help +--missing .*--overwrite also reverts/,
+  );
   t.hasStrict(await restore('--missing'), { keys: 8, kept: 13 });
   for (const [name, redis] of clients) {
     t.strictSame([await redis.ask('GET', 'lost'), await redis.ask('GET', 'newer')], ['$3\r\nold\r\n', '$3\r\nnew\r\n']);

@@ -62,6 +62,6 @@ export const BACKUP_ERRORS = {
     resp: 'ERR',
     exit: 6,
     retry: 'never',
-    help: 'Restore into another keyspace with --into, or overwrite the existing keys with --overwrite.',
+    help: '--missing writes only absent keys, and --into restores into another keyspace. --overwrite also reverts newer writes.',
   },
 } satisfies Record<string, ErrorSpec>;

@@ -53,12 +53,12 @@ export function restoreCommand(): Command {
     .option('--verify', 'only verify the files and show their contents')
     .option('--keyspace <name...>', 'restore only these keyspaces')
     .option('--into <name>', 'restore a single keyspace under this name, or into this Redis database')
-    .option('--overwrite', 'allow non-empty keyspaces: keys in the backup are replaced, others are kept')
     .addOption(
       new Option('--missing', 'allow non-empty keyspaces: only keys that do not exist are written').conflicts(
         'overwrite',
       ),
     )
+    .option('--overwrite', 'allow non-empty keyspaces: keys in the backup lose their newer writes, others are kept')
     .addOption(prefixOption())
     .option('--users', 'add missing users and tokens, also with --keyspace or to a cluster that is in use')
     .option('--no-users', 'restore no users and tokens')

@@ -154,7 +154,7 @@ async function filledKeyspaces(
   if (!keys || overwrite || missing) return filled;
   for (const name of filled) {
     if (prefix !== undefined && !(await holdsKeys(login.client(name), prefix))) continue;
-    const detail = `Keyspace ${name} holds keys ${prefix === undefined ? '' : 'with this prefix '}already. If they are those of a restore that was interrupted, repeat it with --overwrite. --missing keeps them`;
+    const detail = `Keyspace ${name} holds keys ${prefix === undefined ? '' : 'with this prefix '}already. --missing keeps them. If they are those of a restore that was interrupted, repeat it with --overwrite`;
     throw new KvorumError('keyspace_not_empty', detail);
   }
   return filled;
