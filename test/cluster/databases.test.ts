@@ -48,6 +48,33 @@ t.test('a backup restores databases and keyspaces under their numbers', async (t
   });
 });
 
+t.test('a restore into an unwritten database does not say that it exists', async (t) => {
+  const cluster = await start(t, { default: {} }, 1);
+  await cluster.client('n1').createKeyspace('wide', { partitions: 2 });
+  await cluster.client('n1').createKeyspace('loose', { engine: 'lww' });
+  const file = join(cluster.folder, 'all.backup');
+  t.hasStrict(await run(['backup', file, '--node', cluster.url('n1')]), { exit: 0 });
+  const restore = async (keyspace: string, into: string): Promise<unknown> => {
+    const words = ['--keyspace', keyspace, '--into', into, '-o', 'json', '--node', cluster.url('n1')];
+    const { created, warnings } = JSON.parse((await run(['restore', file, ...words])).stdout) as Record<
+      string,
+      unknown
+    >;
+    return { created, warnings };
+  };
+  t.strictSame(await restore('wide', '7'), { created: ['default.7'], warnings: [] });
+  t.strictSame(await restore('wide', '7'), {
+    created: [],
+    warnings: ['Keyspace default.7 exists, and keeps its options: partitions is 1 (was 2).'],
+  });
+  t.strictSame(await restore('loose', '8'), {
+    created: ['default.8'],
+    warnings: [
+      'Keyspace default.8 was created with the options of the default keyspace: engine is "raft" (was "lww").',
+    ],
+  });
+});
+
 t.test('a restore under another default keyspace carries the grants over to the restored databases', async (t) => {
   const password = 'a-long-password';
   const cluster = await start(t, { default: {}, cache: { database: 20 } }, 1);

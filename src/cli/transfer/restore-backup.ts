@@ -78,7 +78,7 @@ export async function restoreBackup(
   const { summary } = chain;
   for (const warning of chain.warnings ?? []) warn(warning);
   if (missing) await checkKeeping(login.client());
-  const names = await createDatabases(login.client(), options.names);
+  const { names, unwritten } = await createDatabases(login.client(), options.names);
   const target = await settingsOf(login.client());
   if (options.keys) await checkCollections(login.client(), summary, names);
   const views = await withRetries(RETRY_TIMEOUT_MS, () => login.client().keyspaces());
@@ -113,7 +113,8 @@ export async function restoreBackup(
       // A keyspace that was flushed is empty, but its options are newer than those of the backup.
       const isOwn = known?.lineage !== undefined && known.lineage === keyspaceIn(summary.settings, saved)?.lineage;
       const isNew = !filled.has(name) && !(isOwn && (missing || options.prefix !== undefined));
-      if (existing.includes(name)) await alignKeyspace(client, name, wanted, present?.options, isNew, warn);
+      const state = unwritten.includes(name) ? 'unwritten' : isNew ? 'empty' : 'used';
+      if (existing.includes(name)) await alignKeyspace(client, name, wanted, present?.options, state, warn);
       else await createKeyspace(client, name, stated === undefined ? wanted : { ...wanted, database: stated }, warn);
       const revision = revisionAfter(summary, saved, present, { bump, nowMs: systemClock.wallMs() });
       if (revision !== null && (await raiseRevision(client, name, revision, warn))) revisions.push([name, revision]);
@@ -127,7 +128,7 @@ export async function restoreBackup(
       warn(`${keyspace}: ${UNFINISHED_05}`);
     return {
       ...counts,
-      created: [...names.values()].filter((name) => !existing.includes(name)),
+      created: [...names.values()].filter((name) => !existing.includes(name) || unwritten.includes(name)),
       users: plan.users.map(({ name }) => name),
       tokens: plan.tokens.length,
       libraries,

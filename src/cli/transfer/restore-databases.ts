@@ -23,13 +23,14 @@ export async function keyspaceMeant(client: KvorumClient, into: string): Promise
 }
 
 /**
- * Creates the undeclared databases among the targets of `names`, and returns `names` with what this cluster calls them.
+ * Creates the undeclared databases among the targets of `names`. Returns `names` with what this cluster calls them, and the
+ * databases that were unwritten.
  * Throws if a declared keyspace has the number of one, since its keys would mix with others.
  */
 export async function createDatabases(
   client: KvorumClient,
   names: ReadonlyMap<string, string>,
-): Promise<ReadonlyMap<string, string>> {
+): Promise<{ readonly names: ReadonlyMap<string, string>; readonly unwritten: readonly string[] }> {
   const databases = [...names].flatMap(([saved, name]) => {
     const database = parseDatabaseName(name)?.database;
     return database === undefined ? [] : { saved, database };
@@ -40,13 +41,15 @@ export async function createDatabases(
     if (owner !== undefined && parseDatabaseName(owner) === null) throw taken(saved, database, owner);
   }
   const targets = new Map(names);
+  const unwritten: string[] = [];
   for (const { database, saved } of databases) {
     const { keyspace } = await withRetries(RETRY_TIMEOUT_MS, () => client.database(database));
     // Older replicas do not list numbers.
     if (parseDatabaseName(keyspace) === null) throw taken(saved, database, keyspace);
     targets.set(saved, keyspace);
+    if (!present.some((view) => view.keyspace === keyspace)) unwritten.push(keyspace);
   }
-  return targets;
+  return { names: targets, unwritten };
 }
 
 /**

@@ -116,27 +116,32 @@ async function restoreBound(
 /**
  * Compares an existing keyspace with its saved options and warns of differences. An empty one gets the saved write
  * quorum, and may get the saved bound. `present` is undefined if the cluster is too old to report its options.
+ * A database that was `unwritten` has just been created like the default keyspace.
  */
 export async function alignKeyspace(
   client: KvorumClient,
   name: string,
   saved: KeyspaceOptions,
   present: KeyspaceOptions | undefined,
-  isEmpty: boolean,
+  state: 'unwritten' | 'empty' | 'used',
   warn: Warn,
 ): Promise<void> {
-  if (present === undefined) return warn(`Keyspace ${name} exists, and keeps its options.`);
+  const isEmpty = state !== 'used';
+  const subject = `Keyspace ${name} ${state === 'unwritten' ? 'was created with the options of the default keyspace' : 'exists, and keeps its options'}`;
+  if (present === undefined) return warn(`${subject}.`);
   const restored = isEmpty ? await restoreBound(client, name, saved, present, warn) : [];
   // The first leader means nothing once the keyspace runs. Options of another engine are not compared.
+  // A database always begins with the partitions of the default keyspace.
+  const ignored = ['leader', 'writeQuorum', ...restored, ...(state === 'unwritten' ? ['partitions', 'hashSeed'] : [])];
   const compared = Object.keys({ ...saved, ...('reads' in saved && present) }).filter(
-    (option) => option !== 'leader' && option !== 'writeQuorum' && !restored.includes(option),
+    (option) => !ignored.includes(option),
   );
   const differing = (saved['engine'] === present['engine'] ? compared : ['engine']).filter(
     (option) => saved[option] !== present[option],
   );
   const shown = (value: unknown): string => (value === undefined ? 'not set' : JSON.stringify(value));
   const list = differing.map((option) => `${option} is ${shown(present[option])} (was ${shown(saved[option])})`);
-  if (list.length > 0) warn(`Keyspace ${name} exists, and keeps its options: ${list.join(', ')}.`);
+  if (list.length > 0) warn(`${subject}: ${list.join(', ')}.`);
   const { writeQuorum } = saved;
   if (typeof writeQuorum !== 'number' || present['engine'] !== 'semisync') return;
   try {
