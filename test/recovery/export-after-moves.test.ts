@@ -1,5 +1,5 @@
 import t from 'tap';
-import { replicaId } from '../../src/base/brand.js';
+import { logIndex, replicaId, term } from '../../src/base/brand.js';
 import { run } from '../cli/program.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { VirtualCluster } from '../fixtures/virtual-cluster.js';
@@ -33,4 +33,25 @@ t.test('the exports of data directories skip the partitions that have moved away
   const drained = await run(['export', cluster.dirOf('n2')]);
   t.strictSame([drained.exit, drained.stdout], [0, '']);
   for (const name of ENGINES) t.matchStrict(drained.stderr, new RegExp(`partitions 0, 1 of ${name}, of which`));
+});
+
+t.test('an export names the writes that lie between an outdated checkpoint and the log', async (t) => {
+  const cluster = await VirtualCluster.start(t, { dir: testDirectory(t), topology: { replicas: 1 } });
+  t.equal(await put(cluster, 'n1', 'default', 'early'), 'ok');
+  await cluster.node('n1').member.checkpointNow();
+  await cluster.stopAll();
+  t.notMatch((await run(['export', cluster.dirOf('n1')])).stderr, /left out/);
+
+  // The log now begins after a checkpoint whose files are missing.
+  const { storage, member } = await cluster.start('n1');
+  await cluster.ready();
+  const record = { kind: 'checkpoint', group: member.group, index: logIndex(100), term: term(9) } as const;
+  await new Promise<void>((resolve) => storage.log.append([record], true, resolve));
+  await cluster.stopAll();
+  const { exit, stderr, stdout } = await run(['export', cluster.dirOf('n1')]);
+  t.strictSame([exit, stdout.match(/"key":"\w+"/g)], [0, ['"key":"early"']]);
+  t.matchStrict(
+    stderr,
+    /^left out: the writes to default\/0 after entry \d+, since its checkpoint ends before its log/m,
+  );
 });

@@ -166,6 +166,12 @@ async function exportGroup(stopped: StoppedDirectory, group: StoppedGroup, flags
     }
   }
   process.stderr.write(`${groupLabel(group.group)}: ${keys} keys${unsureText(group, unsure, committedOnly)}\n`);
+  const { log, mark } = group;
+  if (mark === null || (log?.baseIndex ?? 0) <= mark.index) return;
+  const writes = `the writes to ${groupLabel(group.group)} after entry ${mark.index}`;
+  process.stderr.write(
+    `left out: ${writes}, since its checkpoint ends before its log begins: export another replica\n`,
+  );
 }
 
 function unsureText({ engine }: StoppedGroup, unsure: number, committedOnly: boolean): string {
