@@ -296,8 +296,8 @@ export interface Position {
 export interface Lineage extends Label {
   /** `history.created` before any recovery of a partition; the same if absent. */
   readonly creation?: number;
-  /** The system group's revision at the last `kvorum recover`; 0 or absent unless that has kept a keyspace of this name. */
-  readonly clusterRecoveredAt?: number;
+  /** The former cluster's identity, and its system group's last revision, for each `kvorum recover` that kept a keyspace of this name. */
+  readonly recoveries?: readonly { readonly cluster: string | null; readonly revision: number }[];
   /** The last forced semisync epoch of each group that a split has replaced, keyed `<partitions>/<partition>`. */
   readonly forcedEpochs?: Readonly<Record<string, Term>> | undefined;
 }

@@ -105,7 +105,10 @@ function describeMissing({ missing, replica }: Survivor): readonly string[] {
   if (missing.length === 0) return [];
   return [
     `Given up: ALL keys of these partitions, which ${replica} does not hold. If one of their holders still has its data, save that with \`kvorum export\`.`,
-    ...missing.map(({ holders, keyspace, partition }) => `  ${keyspace}/${partition}  ${holders.join(' ')}`),
+    ...missing.map(
+      ({ holders, keyspace, partition }) =>
+        `  ${keyspace}/${partition}  ${holders.filter((id) => id !== replica).join(' ')}`,
+    ),
   ];
 }
 

@@ -6,7 +6,7 @@ import { backgroundScheduler, type Scheduler } from '../../base/scheduler.js';
 import type { KeyspaceConfig, Topology } from '../../config/topology.js';
 import type { Transport } from '../../transport/transport.js';
 import type { Lineage } from '../router.js';
-import { readIdentity, readRecovery, type ClusterRecovery } from '../control/founding/cluster-identity.js';
+import { readIdentity, readRecoveries, type ClusterRecovery } from '../control/founding/cluster-identity.js';
 import { isDamage } from '../damage-errors.js';
 import { LineageTracker } from './position/lineage-tracker.js';
 import { isDroppable, type PlacedRecord } from '../control/metadata/records.js';
@@ -34,7 +34,7 @@ export class Lineages {
   /** The cluster's identity as last read; undefined before the first read. */
   #lastIdentity: string | null | undefined;
   /** Read with the identity. */
-  #recovery: ClusterRecovery | null = null;
+  #recoveries: readonly ClusterRecovery[] = [];
 
   constructor(options: LineagesOptions) {
     this.#options = options;
@@ -93,7 +93,7 @@ export class Lineages {
     if (system?.member.closed === true) return this.#lastIdentity ?? null;
     try {
       this.#lastIdentity = system === null ? null : readIdentity(system.member.reader);
-      this.#recovery = system === null ? null : readRecovery(system.member.reader);
+      this.#recoveries = system === null ? [] : readRecoveries(system.member.reader);
     } catch (error) {
       if (!isDamage(error) || this.#lastIdentity === undefined) throw error;
     }
@@ -111,7 +111,7 @@ export class Lineages {
     return {
       history: { cluster, created },
       creation: creationOf(record),
-      clusterRecoveredAt: this.#recovery?.keyspaces.includes(name) === true ? this.#recovery.revision : 0,
+      recoveries: this.#recoveries.filter(({ keyspaces }) => keyspaces.includes(name)),
       partitions,
       hashSeed,
       isSplit: record?.isSplit === true,

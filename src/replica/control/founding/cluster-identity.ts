@@ -7,8 +7,8 @@ import { parse } from '../metadata/records.js';
 
 /** Key of the cluster identity in the system group. Versions before peer protocol 7 replicate it and ignore it. */
 const IDENTITY_KEY = 'cluster';
-/** Key of the keyspaces that the last `kvorum recover` has kept. Releases up to 0.8 replicate it and ignore it. */
-const RECOVERED_KEY = 'recovered';
+/** Key of the list of the cluster's recoveries. Releases up to 0.8 replicate it and ignore it. */
+const RECOVERIES_KEY = 'recoveries';
 /** Hex digits of the cluster identity: 40 bits tell a cluster from its predecessors, and keep ids short. */
 const IDENTITY_DIGITS = 10;
 
@@ -21,21 +21,25 @@ export function readIdentity(reader: KvReader): string | null {
   return item === undefined ? null : Buffer.from(item.source.subarray(item.start, item.end)).toString();
 }
 
-/** The last `kvorum recover`. */
+/** One run of `kvorum recover`. */
 export interface ClusterRecovery {
-  /** The system group's revision at the recovery. */
+  /** The identity that the recovery has replaced. */
+  readonly cluster: string | null;
+  /** The system group's last revision under that identity, at the survivor. */
   readonly revision: number;
   /** The keyspaces whose revisions were raised. A keyspace that the survivor had missed is not among them. */
   readonly keyspaces: readonly string[];
 }
 
-export function readRecovery(reader: KvReader): ClusterRecovery | null {
-  const item = reader.get(RECOVERED_KEY);
-  return item === undefined ? null : { revision: item.modRevision, keyspaces: parse(item) as readonly string[] };
+export function readRecoveries(reader: KvReader): readonly ClusterRecovery[] {
+  const item = reader.get(RECOVERIES_KEY);
+  return item === undefined ? [] : (parse(item) as readonly ClusterRecovery[]);
 }
 
-export function recoveredKeyspacesPut(keyspaces: readonly string[]): Operation {
-  return { op: 'put', key: RECOVERED_KEY, value: Buffer.from(JSON.stringify(keyspaces)) };
+/** Builds the operation that records a recovery from the metadata in `reader`. */
+export function recoveryPut(reader: KvReader, keyspaces: readonly string[]): Operation {
+  const recovery: ClusterRecovery = { cluster: readIdentity(reader), revision: reader.revision, keyspaces };
+  return { op: 'put', key: RECOVERIES_KEY, value: Buffer.from(JSON.stringify([...readRecoveries(reader), recovery])) };
 }
 
 /** Derives an identity from `unique`, a text that no other cluster has. */

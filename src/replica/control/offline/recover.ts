@@ -1,6 +1,6 @@
 import { copyFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { assert } from '../../../base/assert.js';
+import { assert, assertDefined } from '../../../base/assert.js';
 import {
   groupLabel,
   indexAfter,
@@ -36,7 +36,7 @@ import { SegmentedLog } from '../../../storage/wal/segmented-log.js';
 import { membershipCodec } from '../../../wire/membership-codec.js';
 import { isOfRecord } from '../../groups/groups.js';
 import { recoverLog } from '../../groups/ordered/recover.js';
-import { identityFrom, identityPut, recoveredKeyspacesPut } from '../founding/cluster-identity.js';
+import { identityFrom, identityPut, recoveryPut } from '../founding/cluster-identity.js';
 import { reconcile } from '../../groups/raft/recover.js';
 import {
   groupBetween,
@@ -46,7 +46,6 @@ import {
   SYSTEM_GROUP,
   type PlacedRecord,
 } from '../metadata/records.js';
-import { SPLIT_POINT } from '../splits/split.js';
 import type { StoppedDirectory, StoppedGroup } from './directory.js';
 import { declarationOf, foundersOf, readDeclarations } from '../founding/declared/declarations.js';
 import type { KvReader } from '../../../kv/types.js';
@@ -127,26 +126,26 @@ export interface MissingPartition {
 /** The partitions that a recovery from this replica gives up, since it retires their holders. */
 export function missingPartitions(stopped: StoppedDirectory, plans: readonly GroupPlan[]): readonly MissingPartition[] {
   const { self } = stopped;
-  const members = plans.find(({ group }) => group === SYSTEM_GROUP)?.members ?? [];
+  const voters = plans.find(({ group }) => group === SYSTEM_GROUP)?.voters ?? [];
+  // A replica that has missed a split has neither a checkpoint nor a log entry of a child, until it has fetched that child.
+  const filled = new Set([
+    ...plans.flatMap(({ group, lastIndex }) => (lastIndex > 0 ? group : [])),
+    ...stopped.groups.flatMap(({ group, mark }) => ((mark?.index ?? 0) > 0 ? group : [])),
+  ]);
+  const awaitsChild = (record: PlacedRecord, partition: number): boolean =>
+    record.isSplit === true && record.config.engine === 'raft' && !filled.has(groupBetween(record, partition, self));
   return recordsIn(stopped).flatMap((record) =>
     groupsOfRecord(record).flatMap((_, partition) => {
       const holders = record.assignment?.[partition];
       const isHere = holders?.includes(self) !== false;
-      if (isHere && !awaitsChild(stopped, record, partition)) return [];
-      const others = (holders ?? members).filter((id) => id !== self);
-      return { keyspace: record.config.name, partition, holders: others };
+      if (isHere && !awaitsChild(record, partition)) return [];
+      return { keyspace: record.config.name, partition, holders: holders ?? voters };
     }),
   );
 }
 
-/** Whether the replica has missed a split, and has yet to fetch this child. Every complete child has a checkpoint. */
-function awaitsChild({ groups, self }: StoppedDirectory, record: PlacedRecord, partition: number): boolean {
-  if (record.isSplit !== true || record.config.engine !== 'raft') return false;
-  const child = groupBetween(record, partition, self);
-  return !groups.some(({ group, mark }) => group === child && (mark?.index ?? 0) >= SPLIT_POINT.index);
-}
-
-function planRaft({ identity, self }: StoppedDirectory, group: StoppedGroup): GroupPlan {
+function planRaft(stopped: StoppedDirectory, group: StoppedGroup): GroupPlan {
+  const { identity, self } = stopped;
   const recovered = reconcile(group.group, group.log, group.mark);
   const pair = group.log?.memberships?.committed;
   const first = formedWith(identity.formation, pair?.index === 0 ? pair.membership : null);
@@ -180,7 +179,9 @@ function planRaft({ identity, self }: StoppedDirectory, group: StoppedGroup): Gr
       assert(last !== undefined, 'the last step gives the data directory its new identity');
       const placed = { index: last.index, membership: membershipCodec.decode(last.payload) };
       if (group.group === SYSTEM_GROUP)
-        entries.push(newIdentity(indexAfter(last.index), next, folder, [...revisions.keys()]));
+        entries.push(
+          newIdentity(stopped, { index: indexAfter(last.index), term: next }, folder, [...revisions.keys()]),
+        );
       entries.push(...raising(revisions.get(group.group), indexAfter(lastIndex, entries.length + 1), next));
       return [
         ...restartOf(group, recovered.entries.length === 0 ? recovered : null),
@@ -197,13 +198,19 @@ function planRaft({ identity, self }: StoppedDirectory, group: StoppedGroup): Gr
 }
 
 /** A recovery may use revisions a second time, so the cluster begins a new history: earlier positions are refused. */
-function newIdentity(index: LogIndex, entryTerm: Term, folder: string, raised: readonly GroupId[]): Entry {
+function newIdentity(
+  stopped: StoppedDirectory,
+  position: Pick<Entry, 'index' | 'term'>,
+  folder: string,
+  raised: readonly GroupId[],
+): Entry {
   const builder = new BatchBuilder();
   const keyspaces = new Set(raised.map((group) => parseGroupId(group).keyspace));
-  builder.addCommand({ operations: [recoveredKeyspacesPut([...keyspaces])] });
+  const metadata = assertDefined(metadataIn(stopped), 'the system group is being recovered');
+  builder.addCommand({ operations: [recoveryPut(metadata, [...keyspaces])] });
   builder.addCommand({ operations: [identityPut(identityFrom(folder))] });
   builder.addCommand({ operations: [INTENTS_DELETE] }); // The survivor stays, even if it was leaving.
-  return { index, term: entryTerm, kind: 'commands', payload: builder.take() };
+  return { ...position, kind: 'commands', payload: builder.take() };
 }
 
 /** The entry that raises a group's revision, and so its fencing tokens; none without a revision. */

@@ -17,12 +17,14 @@ export function withLeaseHistory(keyspace: Keyspace, then: (history: string) => 
  */
 export function checkLeaseHistories(named: string | undefined, keyspace: Keyspace): void {
   if (named === undefined) return;
-  const { history: known, creation = known.created, clusterRecoveredAt = 0 } = lineageOf(keyspace);
+  const { history: known, creation = known.created, recoveries = [] } = lineageOf(keyspace);
   for (const text of named.split(',')) {
     const history = parseHistory(text.trim());
     if (history === null) throw new KvorumError('bad_request', 'X-Kvorum-History takes the "history" of leases');
     // A survivor that lagged uses the later revisions of the system group again, for other creations.
-    const isInherited = Math.max(creation, history.created) < clusterRecoveredAt;
+    const isInherited = recoveries.some(
+      (each) => each.cluster === history.cluster && Math.max(creation, history.created) <= each.revision,
+    );
     const cluster = isInherited ? known.cluster : history.cluster;
     const created = history.created >= creation ? Math.max(history.created, known.created) : history.created;
     const relation = compareHistories({ cluster, created }, known);

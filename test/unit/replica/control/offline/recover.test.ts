@@ -109,10 +109,14 @@ function afterSplit(...stored: readonly object[]): StoppedDirectory {
 t.test('the children of a split that the survivor has yet to fetch are named as given up', async (t) => {
   const child = (group: string, index: number) => ({ group, keyspace: 'app', engine: 'leaderless', mark: { index } });
   const missingIn = (stopped: StoppedDirectory) => missingPartitions(stopped, planRecovery(stopped));
-  const lacking = (partition: number) => ({ keyspace: 'app', partition, holders: [N2, N3] });
+  const lacking = (partition: number) => ({ keyspace: 'app', partition, holders: [N1, N2, N3] });
   t.strictSame(missingIn(afterSplit()), [lacking(0), lacking(1)]);
   t.strictSame(missingIn(afterSplit(child('app~0x2/0', 1), child('app~0x2/1', 0))), [lacking(1)]);
   t.strictSame(missingIn(afterSplit(child('app~0x2/0', 1), child('app~0x2/1', 9))), []);
+  const entries = [{ index: 1, term: 1, kind: 'commands', payload: new BatchBuilder().take() }];
+  const log = { hardState: { term: 1, vote: N1, commit: 1 }, baseIndex: 0, baseTerm: 0, entries };
+  const restarted = { group: 'app~0x2/0', keyspace: 'app', engine: 'raft', log, mark: null };
+  t.strictSame(missingIn(afterSplit(restarted)), [lacking(1)], 'a child that a recovery has started empty');
 });
 
 t.test('a group whose deletion a crash has interrupted prevents no recovery', async (t) => {

@@ -8,6 +8,10 @@ function lineageWith(cluster: string | null, created: number, more: Partial<Line
   return { history: { cluster, created }, partitions: 1, isSplit: false, ...more };
 }
 
+function after(...recoveries: readonly (readonly [string, number])[]): Partial<Lineage> {
+  return { recoveries: recoveries.map(([cluster, revision]) => ({ cluster, revision })) };
+}
+
 function trackerOf(lineage: Lineage): LineageTracker {
   const scheduler = { after: () => () => undefined };
   return new LineageTracker(lineage, {
@@ -33,11 +37,14 @@ t.test('a lease is refused where its keyspace or cluster was replaced, and not a
     ['after the recovery of a partition', lineageWith('aa', 9, { creation: 7 }), null],
     ['after two recoveries, with the lease between them', lineageWith('aa', 9, { creation: 3 }), null],
     ['a recreated keyspace after a recovery', lineageWith('aa', 12, { creation: 9 }), LOST],
-    ['a recovered cluster', lineageWith('bb', 7, { clusterRecoveredAt: 8 }), null],
-    ['a survivor that has missed the creation, and repeats it', lineageWith('bb', 7, { clusterRecoveredAt: 5 }), LOST],
-    ['the same with an earlier revision', lineageWith('bb', 6, { clusterRecoveredAt: 5 }), LOST],
-    ['a survivor that has an older keyspace of the name', lineageWith('bb', 3, { clusterRecoveredAt: 5 }), LOST],
-    ['a recreated keyspace in a recovered cluster', lineageWith('bb', 9, { clusterRecoveredAt: 8 }), LOST],
+    ['a recovered cluster', lineageWith('bb', 7, after(['aa', 7])), null],
+    ['a survivor that has missed the creation, and repeats it', lineageWith('bb', 7, after(['aa', 4])), LOST],
+    ['the same with an earlier revision', lineageWith('bb', 6, after(['aa', 4])), LOST],
+    ['a survivor that has an older keyspace of the name', lineageWith('bb', 3, after(['aa', 4])), LOST],
+    ['a cluster that was recovered twice', lineageWith('cc', 7, after(['aa', 7], ['bb', 20])), null],
+    ['a keyspace that only the second recovery has kept', lineageWith('cc', 7, after(['bb', 20])), LOST],
+    ['a creation that was repeated between two recoveries', lineageWith('cc', 7, after(['aa', 4], ['bb', 20])), LOST],
+    ['a recreated keyspace in a recovered cluster', lineageWith('bb', 9, after(['aa', 7])), LOST],
   ] as const) {
     let found = null;
     try {
