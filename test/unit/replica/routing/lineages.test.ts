@@ -4,9 +4,9 @@ import { Lineages, type LineagesOptions } from '../../../../src/replica/routing/
 
 t.test("a damaged system group leaves the cluster's last known identity in use", async (t) => {
   let failure: Error | null = new KvorumError('checkpoint_corrupt');
-  const get = (): object => {
+  const get = (key: string): object | undefined => {
     if (failure !== null) throw failure;
-    return { source: Buffer.from('abc'), start: 0, end: 3 };
+    return key === 'cluster' ? { source: Buffer.from('abc'), start: 0, end: 3 } : undefined;
   };
   const config = { name: 'default', partitions: 1 };
   const lineages = new Lineages({
