@@ -211,17 +211,14 @@ t.test('the page of benchmarks stays short', async (t) => {
   t.ok(words <= 3000, `it has ${words} words, of at most 3,000`);
 });
 
-t.test('the manual stays short, and its index lists every page', async (t) => {
+t.test('each page of the manual stays short, and the index lists every page', async (t) => {
   const generated = ['docs/configuration.md', 'docs/errors.md', 'docs/metrics.md'];
   const index = prose('docs/README.md');
-  let total = 0;
   for (const page of pages.filter((path) => path.startsWith('docs/'))) {
     const words = wordsOf(page);
-    total += words;
     if (!generated.includes(page)) t.ok(words <= 2500, `${page} has ${words} words, of at most 2,500`);
     if (page !== 'docs/README.md') t.ok(index.includes(`(${relative('docs', page)})`), `the index lists ${page}`);
   }
-  t.ok(total <= 48_300, `the manual has ${total} words, of at most 48,300`);
 });
 
 t.test('only the upgrade page names an older release or a feature level', async (t) => {

@@ -78,10 +78,17 @@ export const RELEASE_0_8: Release = {
 };
 export const RELEASE_0_9: Release = {
   name: '0.9',
-  commit: null,
+  commit: '35f55927',
   protocol: 14,
   level: 8,
   formats: { ...RELEASE_0_8.formats },
+};
+export const RELEASE_0_10: Release = {
+  name: '0.10',
+  commit: null,
+  protocol: 15,
+  level: 9,
+  formats: { ...RELEASE_0_9.formats },
 };
 
 /** All versions, oldest first. */
@@ -95,10 +102,11 @@ export const RELEASES: readonly Release[] = [
   RELEASE_0_7,
   RELEASE_0_8,
   RELEASE_0_9,
+  RELEASE_0_10,
 ];
 /** The oldest release that upgrades directly: this build opens its files, and shares a cluster with it. */
 export const OLDEST_RELEASE = RELEASE_0_1;
-export const CURRENT_RELEASE = RELEASE_0_9;
+export const CURRENT_RELEASE = RELEASE_0_10;
 
 /** Versions of the peer protocol, both ends included. */
 export interface VersionRange {

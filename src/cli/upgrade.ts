@@ -42,6 +42,10 @@ const NOTES: Readonly<Record<string, readonly string[]>> = {
     'Replicas of 0.1 to 0.8 work together with 0.9.',
     'Make a backup first. A replica can go back to 0.8 only until the last one has started with 0.9: then the cluster rises to feature level 8, and 0.8 can neither open its data directories nor connect.',
   ],
+  '0.10.0': [
+    'Replicas of 0.1 to 0.9 work together with 0.10.',
+    'Make a backup first. A replica can go back to 0.9 only until the last one has started with 0.10: then the cluster rises to feature level 9, and 0.9 can neither open its data directories nor connect.',
+  ],
 };
 
 export interface UpgradeStep {

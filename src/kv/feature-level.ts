@@ -14,6 +14,7 @@
  * - 6: the leader of a `semisync` pair can be rebuilt during a removal.
  * - 7: a cluster without a system group gets a history id, each epoch of `semisync` gets an id, and leases are renewed silently.
  * - 8: TIME and PUBLISH are calls of their transaction, users can be denied commands, and the cluster can be archived.
+ * - 9: the formats of 0.10.
  */
 import { LIMITS } from '../base/limits.js';
 import type { Command } from './types.js';
@@ -88,7 +89,7 @@ export const QUEUED_CALLS_LEVEL = 8;
 export const ARCHIVE_LEVEL = 8;
 
 /** The highest feature level that changed a format. Commands may add levels (state-machine/supported-level.ts). */
-export const FORMAT_LEVEL = 8;
+export const FORMAT_LEVEL = 9;
 
 /** The feature level that `command` was written for. */
 export function levelOf({ calls, level }: Pick<Command, 'calls' | 'level'>): number {

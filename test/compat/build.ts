@@ -14,6 +14,7 @@ export const RELEASES = [
   'b405a445',
   '088b8f38',
   '777a6918',
+  '35f55927',
 ] as const;
 export type Release = (typeof RELEASES)[number];
 

@@ -1,0 +1,3 @@
+import { testRelease } from './released.js';
+
+testRelease('35f55927');
