@@ -25,9 +25,3 @@ timing: { gossipMs: 200 }
 # The time a request waits for the writes in its session token. The key that signs tokens is derived from the cluster
 # name; with untrusted clients, set KVORUM_SESSION_KEY.
 session: { waitMs: 1000 }
-
-# A lost or damaged disk is rebuilt from the other replicas.
-repair: { auto: true }
-
-# Redis clients see a standalone server. Cluster clients need `redisCluster: true` instead.
-api: { redisStandalone: true }

@@ -12,10 +12,8 @@ replicas:
 
 keyspaces:
   default: { engine: raft }
-  carts: { engine: causal }
-  likes: { engine: lww }
-  feed: { engine: semisync, leader: n1, writeQuorum: 1 }
+  carts: { engine: causal, database: 16 }
+  likes: { engine: lww, database: 17 }
+  feed: { engine: semisync, database: 18, leader: n1, writeQuorum: 1 }
 
 timing: { heartbeatMs: 50, electionTimeoutMs: [150, 300], gossipMs: 200 }
-repair: { auto: true }
-api: { redisStandalone: true }

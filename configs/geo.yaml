@@ -25,7 +25,7 @@ replicas:
 # `default` accepts writes in every region; in `orders`, a leader orders the writes of each partition.
 keyspaces:
   default: { engine: lww, partitions: 64, replicasPerRegion: 1 }
-  orders: { engine: raft, partitions: 16, replicasPerRegion: 1, leaderRegion: eu-west }
+  orders: { engine: raft, database: 16, partitions: 16, replicasPerRegion: 1, leaderRegion: eu-west }
 
 # An artificial one-way delay, for a round trip of 40 ms between regions. Remove it in production.
 network: { regionDelayMs: [20, 20] }
@@ -33,9 +33,5 @@ network: { regionDelayMs: [20, 20] }
 # Elections across regions take at least ten round trips.
 timing: { heartbeatMs: 100, electionTimeoutMs: [500, 1000], diskStallMs: 3000, gossipMs: 500 }
 
-# A lost or damaged disk is rebuilt from the other replicas. The partitions of a replica that has been unreachable for
-# ten minutes are copied to the other replica of its region.
-repair: { auto: true, deadAfterMs: 600000 }
-
-# Redis clients see a standalone server. Cluster clients need `redisCluster: true` instead.
-api: { redisStandalone: true }
+# The partitions of a replica that has been unreachable for ten minutes are copied to the other replica of its region.
+repair: { deadAfterMs: 600000 }

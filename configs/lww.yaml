@@ -22,9 +22,3 @@ keyspaces:
 
 # Each replica runs an anti-entropy round with one other member about five times a second.
 timing: { gossipMs: 200 }
-
-# A lost or damaged disk is rebuilt from the other replicas.
-repair: { auto: true }
-
-# Redis clients see a standalone server. Cluster clients need `redisCluster: true` instead.
-api: { redisStandalone: true }

@@ -19,9 +19,3 @@ keyspaces:
   default: { engine: raft, reads: linearizable }
 
 timing: { heartbeatMs: 50, electionTimeoutMs: [150, 300] }
-
-# A lost or damaged disk is rebuilt from the other replicas.
-repair: { auto: true }
-
-# Redis clients see a standalone server. Cluster clients need `redisCluster: true` instead.
-api: { redisStandalone: true }

@@ -29,9 +29,3 @@ timing: { heartbeatMs: 500, electionTimeoutMs: [2000, 4000], diskStallMs: 5000 }
 
 # The same seed draws the same delays in every run.
 network: { delaySeed: 1 }
-
-# A lost or damaged disk is rebuilt from the other replicas.
-repair: { auto: true }
-
-# Redis clients see a standalone server. Cluster clients need `redisCluster: true` instead.
-api: { redisStandalone: true }

@@ -77,8 +77,6 @@ const cluster = new SeverableCluster({
   topology: {
     keyspaces: { default: { engine: 'raft' }, data: KEYSPACE },
     storage: { retainBytes: Number(argument('retain-mib') ?? 16) * 1024 * 1024 },
-    repair: { auto: true },
-    api: { redisStandalone: true },
     log: { level: 'info' },
   },
 });

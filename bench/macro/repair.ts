@@ -42,7 +42,7 @@ const running = new Map<Replica, ChildProcess>();
 const generator = new LoadGenerator(1);
 
 function writeTopology(repair: object): void {
-  const topology = { cluster: 'repair', dataDir: join(folder, 'data'), replicas, repair: { auto: true, ...repair } };
+  const topology = { cluster: 'repair', dataDir: join(folder, 'data'), replicas, repair };
   const keyspaces = { default: { engine: ENGINE } };
   writeFileSync(file, JSON.stringify({ ...topology, keyspaces, storage: { compression: 'none' } }));
 }

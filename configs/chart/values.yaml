@@ -23,8 +23,6 @@ sessionAffinity: None
 topology:
   keyspaces:
     default: { engine: raft }
-  repair: { auto: true }
-  api: { redisStandalone: true }
 
 # The keyspaces that a ready pod must serve; all by default. Name the merging ones to keep a cut-off zone in the Service.
 readinessKeyspaces: []

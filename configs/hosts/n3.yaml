@@ -31,9 +31,3 @@ keyspaces:
 
 # Timing for hosts in one data center. Across regions: heartbeatMs 150 and electionTimeoutMs [1000, 2000].
 timing: { heartbeatMs: 50, electionTimeoutMs: [200, 400] }
-
-# A lost or damaged disk is rebuilt from the other replicas.
-repair: { auto: true }
-
-# Redis clients see a standalone server. Cluster clients need `redisCluster: true` instead.
-api: { redisStandalone: true }

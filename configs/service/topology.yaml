@@ -19,9 +19,3 @@ replicas:
     redis: { listen: '0.0.0.0:6101', advertise: 'kv-2.kv:6101' }
 keyspaces:
   default: { engine: raft }
-
-# A lost or damaged disk is rebuilt from the other replicas.
-repair: { auto: true }
-
-# Redis clients see a standalone server. Cluster clients need `redisCluster: true` instead.
-api: { redisStandalone: true }

@@ -40,7 +40,11 @@ export function settingsOf(router: Router, current: boolean): ClusterSettings {
       ...(leaderless && { conflicts: leaderless.conflicts }),
     };
     const database = router.databases?.findIndex((each) => each?.name === name) ?? -1;
-    const saved = { options, ...(database !== -1 && { database }) };
+    const saved = {
+      options,
+      ...(database !== -1 && { database }),
+      ...(config.reads === 'leader' && { chose_leader_reads: true as const }),
+    };
     return [[name, { ...saved, ...(lineage !== null && { lineage }) }]];
   });
   const redis = [...(router.system?.settings.stored ?? [])].flatMap(([name, { value }]) =>

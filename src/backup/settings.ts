@@ -10,6 +10,8 @@ export interface SavedKeyspace {
   readonly database?: number;
   /** Identifies the cluster and this creation of the keyspace; absent if the replica does not know it. */
   readonly lineage?: string;
+  /** Set with `reads: leader`, which release 0.9 also saved as its default. */
+  readonly chose_leader_reads?: true;
 }
 
 export interface SavedAccess extends SavedUsers {
@@ -35,6 +37,7 @@ export interface ClusterSettings {
 export function optionsOf({ database: _database, name: _name, placement, ...config }: KeyspaceConfig): KeyspaceOptions {
   const options = {
     ...config,
+    choseLeaderReads: null, // Not an option.
     switchedFrom: null, // A restore writes the keys anew.
     ...(placement !== undefined && {
       [placement.perRegion ? 'replicasPerRegion' : 'replicationFactor']: placement.copies,

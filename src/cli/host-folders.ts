@@ -341,12 +341,9 @@ dataDir: ./data
 # Every port is encrypted, and lets in only those who have a certificate of ca.crt. The paths are relative to this file.
 tls: { cert: ${cert}, key: ${key}, ca: ${ca}, clients: required }
 
-# A lost or damaged disk is rebuilt from the other replicas. In keyspaces with a replicationFactor, the partitions of a
-# replica that has been unreachable for ten minutes are copied to others.
-repair: { auto: true, deadAfterMs: 600000 }
-
-# Redis clients see a standalone server. Cluster clients need \`redisCluster: true\` instead.
-api: { redisStandalone: true }
+# In keyspaces with a replicationFactor, the partitions of a replica that has been unreachable for ten minutes are copied
+# to others.
+repair: { deadAfterMs: 600000 }
 
 # How to find the cluster. Once it runs, kvorum member changes the members, and this list may be outdated.
 replicas:
@@ -357,13 +354,13 @@ keyspaces:
 
 /** More replicas than hosts share the work only if each holds a part of the keyspace. */
 function keyspaceOf(hosts: number, replicas: number, hasLeaseReads: boolean): string {
-  const shared = `boundScripts: true${hasLeaseReads ? ', reads: lease' : ''}`;
-  if (replicas === hosts) return `  default: { engine: raft, ${shared} }\n`;
+  const reads = hasLeaseReads ? ', reads: lease' : '';
+  if (replicas === hosts) return `  default: { engine: raft${reads} }\n`;
   // Each replica leads a partition. More would only shrink the batches, and a split adds them later.
   const partitions = 2 ** Math.ceil(Math.log2(replicas));
   return `  # The copies of a partition lie in different racks, which are the hosts. Give other keyspaces a replicationFactor too.
   # The keys of one script or transaction, such as those of a job queue, need a common hash tag (docs/partitions.md).
-  default: { engine: raft, partitions: ${partitions}, replicationFactor: ${Math.min(COPIES, hosts)}, ${shared} }
+  default: { engine: raft, partitions: ${partitions}, replicationFactor: ${Math.min(COPIES, hosts)}${reads} }
 `;
 }
 

@@ -150,8 +150,8 @@ export interface KeyspaceView {
   readonly eviction?: string;
   /** The option `maxBytes`. */
   readonly max_bytes?: number;
-  /** The option `boundScripts`. */
-  readonly bound_scripts?: true;
+  /** The option `boundScripts`; absent if true without `eviction`. */
+  readonly bound_scripts?: boolean;
   /** The bound in force, from these options or from `maxmemory`. Absent without one, and before 0.6. */
   readonly bound?: BoundView;
   /**

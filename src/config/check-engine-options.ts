@@ -4,17 +4,16 @@ import { ORDERED_READS, READ_LEVELS, SEMISYNC_READS, type EngineName } from './t
 import { show } from './validate.js';
 
 /** For each engine's read levels, the nearest level of the other engines. */
-type Nearest = Readonly<Record<'latest' | 'confirmed' | 'here', string>>;
+type Nearest = Readonly<Record<'confirmed' | 'here', string>>;
 
 const NEAREST: Readonly<Record<EngineName, Nearest>> = {
-  raft: { latest: 'linearizable', confirmed: 'linearizable', here: 'stale' },
-  semisync: { latest: 'leader', confirmed: 'strong', here: 'follower' },
-  causal: { latest: 'quorum', confirmed: 'quorum', here: 'one' },
-  lww: { latest: 'quorum', confirmed: 'quorum', here: 'one' },
+  raft: { confirmed: 'linearizable', here: 'stale' },
+  semisync: { confirmed: 'strong', here: 'follower' },
+  causal: { confirmed: 'quorum', here: 'one' },
+  lww: { confirmed: 'quorum', here: 'one' },
 };
-/** Levels that read what the asked replica has, and levels that trust the leader without a confirmation; all others confirm. */
+/** Levels that read what the asked replica has. */
 const HERE: ReadonlySet<unknown> = new Set(['stale', 'follower', 'session', 'one']);
-const TRUSTING: ReadonlySet<unknown> = new Set(['lease', 'leader']);
 const OFFERED: Readonly<Record<EngineName, readonly string[]>> = {
   raft: ORDERED_READS,
   semisync: SEMISYNC_READS,
@@ -30,7 +29,7 @@ export function givenOf(context: CheckContext, name: string, option: string): Re
 
 export function wrongReads({ path, value }: ResolvedValue, engine: EngineName): string {
   const words = NEAREST[engine];
-  const nearest = HERE.has(value) ? words.here : TRUSTING.has(value) ? words.latest : words.confirmed;
+  const nearest = HERE.has(value) ? words.here : words.confirmed;
   return `${path} is ${show(value)}: with the engine ${engine} allowed is one of ${OFFERED[engine].join(', ')}; write ${nearest}`;
 }
 

@@ -181,12 +181,12 @@ export const OPTIONS: readonly OptionSpec[] = [
     scope: 'keyspace',
     type: 'choice',
     choices: READS,
-    defaultDoc: '`"linearizable"` with the engine raft, `"leader"` with semisync, `"session"` with lww and causal',
+    defaultDoc: '`"linearizable"` with the engine raft, `"strong"` with semisync, `"session"` with lww and causal',
     doc:
       'The default consistency level of reads. With raft: `linearizable` sees every write acknowledged before ' +
       'the read began; `lease` does the same without a quorum round, provided that clock rates differ by ' +
-      'less than a tenth; `stale` reads the local state, however old. With semisync: `leader` reads the state ' +
-      'of the leader, with every acknowledged write; `strong` first confirms leadership; `follower` reads the ' +
+      'less than a tenth; `stale` reads the local state, however old. With semisync: `strong` sees every ' +
+      'acknowledged write; `leader` saves its quorum round, and is stale at a deposed leader; `follower` reads the ' +
       'local state, however old (a request may also ask for `bounded:<ms>`). With lww and causal: `session` and ' +
       '`one` read the local state after waiting for the writes in the session token; `quorum` returns the newest ' +
       'version among a majority of the members, `local_quorum` among a majority in the local region, ' +
@@ -228,7 +228,7 @@ export const OPTIONS: readonly OptionSpec[] = [
     path: 'keyspaces.*.boundScripts',
     scope: 'keyspace',
     type: 'boolean',
-    default: false,
+    default: true,
     doc: 'Whether a full raft or semisync keyspace refuses a script whose first write adds data, as Redis does.',
   },
   {

@@ -83,7 +83,7 @@ function buildKeyspace(values: ResolvedValues, name: string): KeyspaceConfig {
     ...placementOf(given),
     ...(maxBytes !== null && { maxBytes }),
     ...(eviction !== null && { eviction }),
-    ...(given('boundScripts') === true && { boundScripts: true }),
+    ...(given('boundScripts') === false && { boundScripts: false }),
   };
   const engine = given('engine') as EngineName;
   if (engine === 'raft') {
@@ -123,7 +123,8 @@ function buildSemisync(
   return {
     ...base,
     engine: 'semisync',
-    reads: (given('reads') ?? 'leader') as SemisyncKeyspaceConfig['reads'],
+    reads: (given('reads') ?? 'strong') as SemisyncKeyspaceConfig['reads'],
+    ...(given('reads') === 'leader' && { choseLeaderReads: true }),
     leader: replicaId((given('leader') ?? assertDefined(first, 'a topology has replicas')) as string),
     writeQuorum: (given('writeQuorum') ?? 1) as number,
     allowAsync: (given('allowAsync') ?? false) as boolean,

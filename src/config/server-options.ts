@@ -435,17 +435,17 @@ export const SERVER_OPTIONS: readonly OptionSpec[] = [
     path: 'api.redisStandalone',
     scope: 'api',
     type: 'boolean',
-    default: false,
+    default: true,
     doc:
       'Describe each replica as a standalone Redis, for clients that detect their server: `CLUSTER` is refused, and ' +
       'only replicas whose role is `slave` are listed as slaves. `api.redirect` and `api.redisCluster` enable ' +
-      '`CLUSTER` again. `kvorum init` and the example topologies set it.',
+      '`CLUSTER` again.',
   },
   {
     path: 'repair.auto',
     scope: 'repair',
     type: 'boolean',
-    default: false,
+    default: true,
     doc:
       'Rebuild a replica from its peers when it starts with an empty data directory or finds damaged data. With false, ' +
       'an operator must replace such a replica. Give every replica the same value.',

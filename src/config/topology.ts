@@ -136,7 +136,7 @@ interface KeyspaceBase {
   readonly maxBytes?: number;
   /** The policy that enforces `maxBytes`; absent if `maxmemory` and `maxmemory-policy` apply. */
   readonly eviction?: EvictionPolicy;
-  /** Set if a full keyspace refuses the scripts that add data. */
+  /** False if a full keyspace runs the scripts that add data; absent means true. */
   readonly boundScripts?: boolean;
 }
 
@@ -159,6 +159,8 @@ export interface OrderedKeyspaceConfig extends KeyspaceBase {
 export interface SemisyncKeyspaceConfig extends KeyspaceBase {
   readonly engine: 'semisync';
   readonly reads: (typeof SEMISYNC_READS)[number];
+  /** Set with `reads: leader`, to tell that choice from a stored default (stored-reads.ts). */
+  readonly choseLeaderReads?: true;
   /** The leader of the first epoch. */
   readonly leader: ReplicaId;
   /** The initial write quorum, in followers. Later changes go through the log. */

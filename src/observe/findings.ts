@@ -333,7 +333,11 @@ function evictionOptions(answered: readonly Answered[]): Finding[] {
       const own = status.keyspaces.find(({ keyspace }) => keyspace === name);
       return own === undefined
         ? ''
-        : JSON.stringify({ eviction: own['eviction'], maxBytes: own['max_bytes'], boundScripts: own['bound_scripts'] });
+        : JSON.stringify({
+            eviction: own['eviction'],
+            maxBytes: own['max_bytes'],
+            boundScripts: own['bound_scripts'] === false ? false : undefined,
+          });
     });
     byOptions.delete('');
     if (byOptions.size < 2) return [];

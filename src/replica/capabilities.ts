@@ -58,7 +58,7 @@ export const ENGINE_CAPABILITIES: Readonly<Record<EngineName, Capabilities>> = {
     nearest: new Map([
       ['linearizable', 'strong'],
       ['readindex', 'strong'],
-      ['lease', 'leader'],
+      ['lease', 'strong'],
       ['stale', 'follower'],
       ['bounded', 'bounded:500'],
     ]),

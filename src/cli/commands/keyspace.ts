@@ -139,7 +139,7 @@ function alterCommand(): Command {
     .option('--conflicts <policy>', 'merge; there is no way back')
     .option('--max-bytes <n>', 'the bound on stored bytes; 0 removes it', wholeNumber)
     .addOption(new Option('--eviction <policy>', 'the keys to evict beyond the bound').choices(EVICTION_POLICIES))
-    .option('--bound-scripts', 'refuse scripts that add data to the full keyspace')
+    .option('--bound-scripts', 'refuse scripts that add data to the full keyspace (the default)')
     .option('--no-bound-scripts', 'let all scripts run')
     .addOption(yesOption())
     .addHelpText(
@@ -157,7 +157,7 @@ function alterCommand(): Command {
 }
 
 function boundOptionsOf({ bound_scripts: boundScripts, eviction, max_bytes: maxBytes }: KeyspaceView): string {
-  const options = Object.entries({ maxBytes, eviction, boundScripts: boundScripts === true });
+  const options = Object.entries({ maxBytes, eviction, boundScripts: boundScripts !== false });
   return options.flatMap(([option, value]) => (value === undefined ? [] : `${option}: ${value}`)).join(', ');
 }
 

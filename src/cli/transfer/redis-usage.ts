@@ -52,18 +52,9 @@ export async function adviseBounds(
     const spares = size.mayHoldJobs && given?.startsWith('allkeys') === true;
     const text =
       `database ${target.database} will store ${bytesText(size.bytes)}. Redis' maxmemory with ${given} corresponds to ` +
-      `{ maxBytes: ${maxBytes}, eviction: ${policy}, boundScripts: true }` +
+      `{ maxBytes: ${maxBytes}, eviction: ${policy} }` +
       (spares ? ', which spares keys without an expiry, as some may hold jobs' : '');
-    const alter = [
-      'keyspace',
-      'alter',
-      keyspace,
-      '--max-bytes',
-      String(maxBytes),
-      '--eviction',
-      policy,
-      '--bound-scripts',
-    ];
+    const alter = ['keyspace', 'alter', keyspace, '--max-bytes', String(maxBytes), '--eviction', policy];
     if (await targets.hasKeys(target))
       findings.warn(`${text}. Keyspace ${keyspace} has keys already, to which these options would apply too`);
     else findings.warn(`${text}:`, kvorumLine(alter, connection));

@@ -20,6 +20,9 @@ const CLUSTER_BOUND = [
   'writes',
 ] as const;
 
+/** The values of the options that a keyspace states only if they deviate. */
+const IMPLIED: KeyspaceOptions = { boundScripts: true };
+
 /** A keyspace of the target. `revision`: the sum of those of its partitions. */
 export type PresentKeyspace = SavedKeyspace & { readonly revision: number };
 
@@ -30,8 +33,10 @@ export function savedOptions({ parts, settings }: BackupSummary, keyspace: strin
   const own = parts.filter((part) => part.keyspace === keyspace);
   const { conflicts, engine = 'raft', hash_seed: hashSeed, partitions = 1 } = own[0] ?? {};
   const quorums = own.flatMap(({ write_quorum: writeQuorum }) => writeQuorum ?? []);
+  const saved = keyspaceIn(settings, keyspace);
   return {
-    ...keyspaceIn(settings, keyspace)?.options,
+    ...saved?.options,
+    ...(saved?.options['reads'] === 'leader' && saved.chose_leader_reads !== true && { reads: 'strong' }),
     engine,
     partitions,
     ...(conflicts !== undefined && conflicts !== 'lww' && { conflicts }),
@@ -79,7 +84,7 @@ export async function createKeyspace(
  * bound, or `maxmemory`, could evict keys that the saved bound kept.
  */
 function boundToRestore(name: string, saved: BoundOptions, present: BoundOptions): BoundOptions | null {
-  const { boundScripts = false, eviction, maxBytes } = saved;
+  const { boundScripts = true, eviction, maxBytes } = saved;
   if (eviction === undefined || present.eviction === 'noeviction') return null;
   if (present.eviction === undefined) {
     if (parseDatabaseName(name) !== null) return { boundScripts, eviction, maxBytes };
@@ -137,7 +142,7 @@ export async function alignKeyspace(
     (option) => !ignored.includes(option),
   );
   const differing = (saved['engine'] === present['engine'] ? compared : ['engine']).filter(
-    (option) => saved[option] !== present[option],
+    (option) => (saved[option] ?? IMPLIED[option]) !== (present[option] ?? IMPLIED[option]),
   );
   const shown = (value: unknown): string => (value === undefined ? 'not set' : JSON.stringify(value));
   const list = differing.map((option) => `${option} is ${shown(present[option])} (was ${shown(saved[option])})`);

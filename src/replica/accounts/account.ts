@@ -137,7 +137,7 @@ export class KeyspaceAccount {
 
   /** Like `refusal`, for the commands of scripts. */
   get scriptRefusal(): KvorumError | null {
-    return this.options.boundScripts === true ? this.refusal : null;
+    return this.options.boundScripts === false ? null : this.refusal;
   }
 
   /** Judges a note (script-bound.ts). The reserve begins at the first one, so that a queue far above a lowered bound drains too. */

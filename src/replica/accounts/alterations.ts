@@ -30,7 +30,8 @@ export interface Alteration {
 }
 
 function isOutdated({ option, overrides }: AlteredOption, { options }: Definition): boolean {
-  return options[option] !== overrides;
+  const absent = option === 'boundScripts' ? true : undefined;
+  return (options[option] ?? absent) !== (overrides ?? absent);
 }
 
 function evictsLess({ option, value }: AlteredOption, { options }: Definition): boolean {
@@ -57,7 +58,7 @@ export function optionsInForce(
   const { boundScripts, eviction, maxBytes = 0 } = options;
   return {
     ...(maxBytes > 0 ? { maxBytes, eviction: eviction ?? 'noeviction' } : eviction && { eviction: 'noeviction' }),
-    ...(boundScripts === true && { boundScripts }),
+    ...(boundScripts === false && { boundScripts }),
   };
 }
 

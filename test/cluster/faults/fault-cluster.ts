@@ -11,6 +11,7 @@ export const FAULT_SETTINGS = {
     loose: { engine: 'raft', reads: 'stale' },
   },
   timing: { requestTimeoutMs: 1200 },
+  repair: { auto: false }, // The operator of these tests replaces a wiped replica.
   storage: { segmentBytes: 1024 * 1024, checkpointBytes: 2 * 1024 * 1024, retainBytes: 256 * 1024 },
   supervisor: { crashLoopCount: 1000 },
 };

@@ -19,7 +19,7 @@ const DAMAGE = new KvorumError('checkpoint_corrupt');
 
 async function start(t: Test, layout: object): Promise<TestCluster> {
   const keyspaces = Object.fromEntries(Object.entries(ENGINES).map(([name, own]) => [name, { ...own, ...layout }]));
-  const settings = { keyspaces, repair: { auto: true } };
+  const settings = { keyspaces, api: { redisStandalone: false } };
   const cluster = await TestCluster.start(t, { hosts: 'this thread', settings });
   await retryUntil('feature level 3', () => cluster.ids.every((id) => cluster.node(id).replica.repair.isOn));
   return cluster;

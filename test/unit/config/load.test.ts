@@ -219,7 +219,7 @@ t.test('rule Q1: a keyspace with a write quorum waits for no more followers than
       name: 'default',
       engine: 'semisync',
       partitions: 1,
-      reads: 'leader',
+      reads: 'strong',
       leader: 'n1',
       writeQuorum: 1,
       allowAsync: false,

@@ -7,7 +7,7 @@ import { connectTo } from '../../fixtures/virtual-redis.js';
 import { at, FOUNDERS, sites } from './sites.js';
 
 t.test('peers follow a moved replica once they have a leader without it, and remember its address', async (t) => {
-  const { call, meet, node, seen, start, stop, until } = await sites(t);
+  const { call, meet, node, seen, start, stop, until } = await sites(t, { api: { redisStandalone: false } });
   await stop('n2', 'n3');
   await start('n3', { ...FOUNDERS, n3: 4 });
   const isRefused = (): boolean =>

@@ -36,18 +36,18 @@ t.test('INFO, CONFIG GET and the list of keyspaces give the account of one datab
   ]);
   t.strictSame(
     (await admin.keyspaces()).map(({ bound }) => bound),
-    [undefined, { max_bytes: 5000, policy: 'volatile-lfu', scripts: false, stored_bytes: 1026, counting: false }],
+    [undefined, { max_bytes: 5000, policy: 'volatile-lfu', scripts: true, stored_bytes: 1026, counting: false }],
   );
   await redis.select(0);
   t.matchStrict(await redis.info('memory'), /maxmemory_policy:noeviction/);
 });
 
-t.test('with boundScripts, the first write decides whether a script runs in a full keyspace', async (t) => {
-  const redis = await open(t, 2, { maxBytes: 500 });
+t.test('the first write decides whether a script runs in a full keyspace', async (t) => {
+  const redis = await open(t, 2, { maxBytes: 500, boundScripts: false });
   const add = "return redis.call('RPUSH', 'list', 'x')";
   await redis.hset('job', 'name', 'mail');
   await redis.set('k', VALUE);
-  t.equal(await redis.eval(add, 0), 1, 'without the option all scripts run');
+  t.equal(await redis.eval(add, 0), 1, 'exempt scripts run');
   await admin.setBound('2', { boundScripts: true });
   await t.rejects(redis.eval(`redis.call('GET', 'k') ${add}`, 0), OOM);
   t.matchStrict(await redis.multi().eval(add, 0).exec(), [[OOM]]);
@@ -78,7 +78,7 @@ t.test('with boundScripts, the first write decides whether a script runs in a fu
 });
 
 t.test('a full BullMQ queue refuses jobs, and its worker drains it', async (t) => {
-  const connection = await open(t, 3, { maxBytes: 1_000_000, boundScripts: true });
+  const connection = await open(t, 3, { maxBytes: 1_000_000 });
   const queue = new Queue('mail', { connection, defaultJobOptions: { removeOnComplete: true, attempts: 2 } });
   for (const options of [{}, { priority: 1 }, { delay: 1 }]) await queue.add('job', VALUE, options);
   await admin.setBound('3', { maxBytes: 1 });
@@ -101,7 +101,7 @@ t.test('a full BullMQ queue refuses jobs, and its worker drains it', async (t) =
 });
 
 t.test('the notes of a full keyspace share one reserve, which deletes free again', async (t) => {
-  const redis = await open(t, 6, { maxBytes: 500, boundScripts: true });
+  const redis = await open(t, 6, { maxBytes: 500 });
   await redis.hset('job', 'name', VALUE);
   const script = "redis.call('EXISTS', 'job') return redis.call('RPUSH', 'job:logs', ARGV[1])";
   const note = (): Promise<unknown> => redis.eval(script, 0, VALUE.repeat(4));
@@ -146,7 +146,7 @@ t.test('no audit of cold keys makes LRU evict the hot ones', async (t) => {
 });
 
 t.test('beyond maxmemory, MOVE still runs, as in Redis', async (t) => {
-  const redis = await open(t, 5, { boundScripts: false });
+  const redis = await open(t, 5, { boundScripts: true });
   await redis
     .multi()
     .set('string', VALUE)

@@ -41,7 +41,8 @@ async function hosts(t: Test): Promise<Hosts> {
         const [peer, http] = [ports[at], ports[at + 1]];
         return { id, peer: `127.0.0.1:${peer}`, http: `127.0.0.1:${http}`, joining: id === joining };
       });
-      const text = JSON.stringify({ cluster: 'c', dataDir, replicas, keyspaces: { default: {} }, timing: CALM });
+      const settings = { keyspaces: { default: {} }, timing: CALM, repair: { auto: false } };
+      const text = JSON.stringify({ cluster: 'c', dataDir, replicas, ...settings });
       return loadTopology({ text }).topology;
     },
     start: async (topology, id) => {

@@ -53,18 +53,25 @@ async function mastersOf(client: Redis): Promise<readonly (readonly number[])[]>
   ].map((ports) => ports.sort((one, other) => one - other));
 }
 
-t.test('by default a standalone client sees all keys, and a keyspace of one group has one master', async (t) => {
-  const { clients } = await start(t, { default: { engine: 'raft' }, many: { engine: 'raft', partitions: 4 } }, {});
-  for (const client of clients) {
-    const [byNodes, ...others] = await mastersOf(client);
-    t.equal(byNodes?.length, 1);
-    t.strictSame(others, [byNodes, byNodes]);
-    t.matchStrict(await client.info(), /redis_mode:standalone[^]*role:master[^]*cluster_enabled:0/);
-    await client.select(1);
-    await retryUntil('a write', async () => (await client.mset(KEYS.flatMap((key) => [key, 'v']))) === 'OK');
-    t.strictSame([await client.keys('*'), await client.dbsize()], [KEYS, KEYS.length]);
-  }
-});
+t.test(
+  'without api.redisStandalone a standalone client sees all keys, and a keyspace of one group has one master',
+  async (t) => {
+    const { clients } = await start(
+      t,
+      { default: { engine: 'raft' }, many: { engine: 'raft', partitions: 4 } },
+      { redisStandalone: false },
+    );
+    for (const client of clients) {
+      const [byNodes, ...others] = await mastersOf(client);
+      t.equal(byNodes?.length, 1);
+      t.strictSame(others, [byNodes, byNodes]);
+      t.matchStrict(await client.info(), /redis_mode:standalone[^]*role:master[^]*cluster_enabled:0/);
+      await client.select(1);
+      await retryUntil('a write', async () => (await client.mset(KEYS.flatMap((key) => [key, 'v']))) === 'OK');
+      t.strictSame([await client.keys('*'), await client.dbsize()], [KEYS, KEYS.length]);
+    }
+  },
+);
 
 t.test('with api.redisCluster the masters list each key once', async (t) => {
   const keyspaces = { default: { engine: 'raft', partitions: 4 }, one: { engine: 'raft' } };
@@ -130,7 +137,7 @@ t.test('with api.redisCluster the masters list each key once', async (t) => {
   t.matchStrict(await first.call('CLUSTER', 'NODES'), / slave,fail \w{40} 0 0 1 disconnected\n/);
 });
 
-t.test('with api.redisStandalone no reply describes a cluster or a slave that another reply denies', async (t) => {
+t.test('by default no reply describes a cluster or a slave that another reply denies', async (t) => {
   const semisync = { engine: 'semisync', leader: 'n1', writeQuorum: 1 };
   const keyspaces = {
     default: { engine: 'raft' },
@@ -139,7 +146,7 @@ t.test('with api.redisStandalone no reply describes a cluster or a slave that an
     feed: semisync,
     copies: { ...semisync, reads: 'follower' },
   };
-  const { clients } = await start(t, keyspaces, { redisStandalone: true });
+  const { clients } = await start(t, keyspaces, {});
   const [first] = clients as [Redis];
   for (const subcommand of ['SLOTS', 'SHARDS', 'NODES', 'INFO', 'MYID']) {
     await t.rejects(first.call('CLUSTER', subcommand), {
@@ -164,6 +171,6 @@ t.test('with api.redisStandalone no reply describes a cluster or a slave that an
 });
 
 t.test('api.redisCluster enables CLUSTER in a topology that `kvorum init` has written', async (t) => {
-  const { clients } = await start(t, { default: { engine: 'raft' } }, { redisStandalone: true, redisCluster: true });
+  const { clients } = await start(t, { default: { engine: 'raft' } }, { redisCluster: true });
   t.equal((await mastersOf(clients[0] as Redis))[0]?.length, 1);
 });

@@ -150,7 +150,10 @@ const KEYSPACE = {
     description: 'The option `eviction`; absent if `maxmemory-policy` applies',
   }),
   max_bytes: part.maybe({ ...part.COUNT, description: 'The option `maxBytes`' }),
-  bound_scripts: part.maybe({ const: true, description: 'The option `boundScripts`' }),
+  bound_scripts: part.maybe({
+    ...part.FLAG,
+    description: 'The option `boundScripts`; absent if true without `eviction`',
+  }),
   bound: part.maybe({
     ...part.record({
       max_bytes: part.COUNT,

@@ -80,7 +80,7 @@ export function boundViewOf({ accounts }: Router, name: string): { readonly boun
   const { options, status } = accounts.of(name);
   if (status === null) return {};
   const { isCounted, maxBytes, policy, storedBytes } = status;
-  const scripts = options.boundScripts === true;
+  const scripts = options.boundScripts !== false;
   return { bound: { max_bytes: maxBytes, policy, scripts, stored_bytes: storedBytes, counting: !isCounted } };
 }
 
@@ -93,6 +93,6 @@ export function evictionOf(
   return {
     ...(eviction !== undefined && { eviction }),
     ...(maxBytes !== undefined && { max_bytes: maxBytes }),
-    ...(boundScripts === true && { bound_scripts: true }),
+    ...((eviction ?? boundScripts) !== undefined && { bound_scripts: boundScripts !== false }),
   };
 }

@@ -39,7 +39,7 @@ function defaultsFor(ids: readonly ReplicaId[], group: GroupOptions, repairs: bo
       ...(placed !== undefined && { region: `r${at % placed.regions}` }),
     })),
     keyspaces: mixed === undefined ? { default: onlyKeyspace(ids, group, repairs) } : mixedKeyspaces(mixed, repairs),
-    ...(repairs && { repair: { auto: true } }),
+    repair: { auto: repairs },
     insecureAllowRemote: true,
   });
   const topology = loaded.get(text) ?? loadTopology({ text, workingDir: '/sim' }).topology;

@@ -134,7 +134,7 @@ export function isResize(
   { boundScripts, eviction, maxBytes = 0 }: BoundOptions,
 ): boolean {
   if (record?.config.maxBytes === undefined || !isDroppable(record)) return false;
-  return maxBytes > 0 && boundScripts !== true && (eviction === undefined || eviction === record.config.eviction);
+  return maxBytes > 0 && boundScripts === undefined && (eviction === undefined || eviction === record.config.eviction);
 }
 
 /** Builds such a change; null if there is nothing to change. */

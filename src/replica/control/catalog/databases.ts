@@ -154,7 +154,7 @@ export class Databases implements DatabaseControl {
     // A queue in database 1 must not lose keys because database 0 is a cache.
     const { boundScripts } = replica.accounts.of(like.name).options;
     const config = {
-      ...withBound(like, boundScripts === true ? { boundScripts } : {}),
+      ...withBound(like, boundScripts === false ? { boundScripts } : {}),
       name: databaseName(like.name, database),
       database,
     };

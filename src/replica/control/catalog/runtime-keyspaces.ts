@@ -180,7 +180,6 @@ export class RuntimeKeyspaces implements SystemControl {
     if (config.hashSeed !== undefined) this.#requireAll(PEER_CAPABILITY.hashSeed); // Older replicas would ignore the seed.
     if (isMerging(config)) await this.#requireLevel('conflicts: merge', MERGE_LEVEL);
     if (config.maxBytes !== undefined) await this.#requireLevel('maxBytes', EVICTION_LEVEL);
-    if (config.boundScripts === true) await this.#requireLevel('boundScripts', ALTERATIONS_LEVEL);
     await this.#record(config, 'created');
     const created = await this.#ready(name);
     await this.#options.awaitPropagation();

@@ -4,6 +4,7 @@ import { KvorumError } from '../../../base/errors/error.js';
 import type { Logger } from '../../../base/logger.js';
 import type { Scheduler } from '../../../base/scheduler.js';
 import { isMerging } from '../../../config/conflicts.js';
+import { withReadsInForce } from '../../../config/stored-reads.js';
 import type { KeyspaceConfig, OrderedKeyspaceConfig, Topology } from '../../../config/topology.js';
 import { UNKNOWN_MEMBERSHIP, type Membership } from '../../../engines/raft/membership.js';
 import type { Storage } from '../../../storage/storage.js';
@@ -394,7 +395,10 @@ export class SystemGroup {
     const changes = this.member.revision - this.#revision;
     this.#revision = this.member.revision;
     const before = this.#records;
-    this.#records = readRecords(this.member.reader);
+    this.#records = readRecords(this.member.reader).map((record) => ({
+      ...record,
+      config: withReadsInForce(record.config, this.#options.topology.keyspaces),
+    }));
     const reports = declared.follow();
     const configs = [...this.#records.map(({ config }) => config), ...declared.adopted.values()];
     this.merging = new Set(configs.flatMap((config) => (isMerging(config) ? config.name : [])));

@@ -46,9 +46,9 @@ for (const placement of [{}, { replicationFactor: 1 }]) {
 t.test('a database gets a bound of its own, written or not, and no other one changes', async (t) => {
   const cluster = await found(t, { likes: { engine: 'lww', database: 9 } });
   const { replica, router, system } = controlOf(cluster, 'n2');
-  await system.setBound('default', { ...CACHE, boundScripts: true });
+  await system.setBound('default', { ...CACHE, boundScripts: false });
   await system.databases.create(1);
-  t.strictSame(replica.accounts.of('default.1').options, { boundScripts: true });
+  t.strictSame(replica.accounts.of('default.1').options, { boundScripts: false });
   await fill(cluster, 'default.1', 'job', 150);
   await system.setBound('default.1', { maxBytes: CACHE.maxBytes });
   await system.setBound('default.2', CACHE);
@@ -69,9 +69,9 @@ t.test('concurrent changes both hold, and end with their keyspace', async (t) =>
   await system.create('pages', {});
   await Promise.all([
     system.setBound('pages', CACHE),
-    controlOf(cluster, 'n2').system.setBound('pages', { boundScripts: true }),
+    controlOf(cluster, 'n2').system.setBound('pages', { boundScripts: false }),
   ]);
-  t.strictSame(replica.accounts.of('pages').options, { ...CACHE, boundScripts: true });
+  t.strictSame(replica.accounts.of('pages').options, { ...CACHE, boundScripts: false });
   await system.drop('pages');
   await system.create('pages', {});
   t.strictSame([replica.accounts.of('pages').options, replica.system?.member.reader.has('bound/pages')], [{}, false]);

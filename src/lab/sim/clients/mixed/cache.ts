@@ -163,7 +163,7 @@ export class CacheClient implements MixedClient {
       const isInForce =
         bound?.maxBytes === change.maxBytes &&
         bound?.policy === change.eviction &&
-        (options.boundScripts === true) === change.boundScripts;
+        (options.boundScripts !== false) === change.boundScripts;
       if (!isInForce && !this.#changes.some((isPending) => isPending())) this.#change(change);
       return isInForce;
     });

@@ -1,6 +1,7 @@
 import { groupId, parseGroupId, type GroupId, type ReplicaId } from '../../../../base/brand.js';
 import { KvorumError } from '../../../../base/errors/error.js';
 import type { Logger } from '../../../../base/logger.js';
+import { withReadsInForce } from '../../../../config/stored-reads.js';
 import type { KeyspaceConfig, Topology } from '../../../../config/topology.js';
 import { UNKNOWN_MEMBERSHIP, type Membership } from '../../../../engines/raft/membership.js';
 import { DECLARATIONS_LEVEL } from '../../../../kv/feature-level.js';
@@ -246,7 +247,7 @@ export class DeclaredGroups {
       const isRetiring = listedBy.join() === self && !this.#options.isRebuilding(system.group);
       // The record of a cancelled split keeps the groups of a retired keyspace open.
       if ((keptBy !== undefined || isRetiring) && !this.#hasSplitRecord(name)) continue;
-      this.adopted.set(name, config);
+      this.adopted.set(name, withReadsInForce(config, topology.keyspaces));
       for (const group of groupsOf(config)) if (!members.has(group)) this.#options.connected(this.#open(group, config));
     }
     if (revision !== this.#applied.revision) this.#options.onChanged();

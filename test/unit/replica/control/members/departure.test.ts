@@ -166,7 +166,7 @@ for (const keyspace of NAMES) {
 }
 
 for (const [title, api, older, expected] of [
-  ['omits a leaving replica', {}, undefined, false],
+  ['omits a leaving replica', { redisStandalone: false }, undefined, false],
   ['omits a leaving replica in cluster mode', { redisCluster: true }, undefined, false],
   ['names a leaving master as long as an older replica does', { redisCluster: true }, 'n3', true],
 ] as const) {
