@@ -17,7 +17,7 @@ import { clientCommand, clientOf, wantsJson, wholeNumber } from './client-comman
 const HELP = `
 List the full backup first, then its incremental backups in order. All files are verified before anything is written.
 Missing keyspaces and function libraries are created. An interrupted restore can be repeated with --overwrite.
-A new cluster gets the users and tokens of the backup before the first key. Revisions, and thus fencing tokens, continue
+A cluster without users gets the users and tokens of the backup before the first key. Revisions, and thus fencing tokens, continue
 above any that the old cluster can have issued.
 
 Examples:
@@ -44,7 +44,8 @@ interface RestoreFlags {
 
 /** The timeout of one request, including retries while the replica is busy. */
 const REQUEST_MS = 60_000;
-const PROTECTED = 'The cluster has the users of the backup now: every command needs one, also to repeat this restore.';
+const PROTECTED =
+  'The cluster has the users of the backup now: every command needs one, also to repeat this restore with --users.';
 
 export function restoreCommand(): Command {
   return clientCommand('restore', 'Restore a backup or an archive into a running cluster', REQUEST_MS)
@@ -60,7 +61,7 @@ export function restoreCommand(): Command {
     )
     .option('--overwrite', 'allow non-empty keyspaces: keys in the backup lose their newer writes, others are kept')
     .addOption(prefixOption())
-    .option('--users', 'add missing users and tokens, also with --keyspace or to a cluster that is in use')
+    .option('--users', 'add missing users and tokens, also with --keyspace or to a cluster that has users')
     .option('--no-users', 'restore no users and tokens')
     .option('--no-keys', 'restore users, keyspaces and revisions only')
     .option(

@@ -90,10 +90,7 @@ export async function restoreBackup(
   );
   const { access } = summary;
   const carried = access && { access: { ...access, users: withDatabaseGrants(access.users, names) } };
-  const plan = planUsers(
-    { ...summary, ...carried },
-    { wanted: options.users, isWhole, overwrites: filled.size > 0, missing, target },
-  );
+  const plan = planUsers({ ...summary, ...carried }, { wanted: options.users, isWhole, target });
   for (const warning of plan.warnings) warn(warning);
   compareGrants(plan.users, names, warn);
   try {

@@ -19,9 +19,6 @@ export interface UserCircumstances {
   readonly wanted: boolean | undefined;
   /** Whether the whole backup is restored, with no keyspace selected or renamed. */
   readonly isWhole: boolean;
-  readonly overwrites: boolean;
-  /** Whether only absent keys are restored. A cluster without users may then be in use too. */
-  readonly missing?: boolean;
   /** `access` is absent where the cluster's version cannot restore users. */
   readonly target: Pick<ClusterSettings, 'protected'> & Partial<Pick<ClusterSettings, 'access'>>;
 }
@@ -34,12 +31,12 @@ const OPEN = 'This cluster has no users: every client that can connect may read 
 const CREATE = 'Create them with kvorum user create.';
 
 /**
- * Decides which users and tokens a restore adds. It never changes or deletes any. By default it adds none to a cluster that is in use,
- * where that would bring back deleted users and revoked tokens. Throws when users are to be restored and cannot be.
+ * Decides which users and tokens a restore adds. It never changes or deletes any. Without `--users` it adds none to a cluster that has
+ * users, which may have deleted or revoked those of the backup. Throws when users are to be restored and cannot be.
  */
 export function planUsers(
   backup: Pick<BackupHead, 'access' | 'protected'>,
-  { isWhole, missing = false, overwrites, target, wanted }: UserCircumstances,
+  { isWhole, target, wanted }: UserCircumstances,
 ): UserPlan {
   const none = (...warnings: string[]): UserPlan => ({ users: [], tokens: [], warnings });
   const { access } = backup;
@@ -52,11 +49,10 @@ export function planUsers(
         : 'The backup is of a version of Kvorum that saved no users.';
     return none(target.protected ? why : `${why} ${OPEN} ${CREATE}`);
   }
-  const isInUse = (target.protected || missing) && (overwrites || target.access?.realm === access.realm);
-  if (!(wanted ?? (isWhole && !isInUse))) {
-    const left = `The users of the backup (${namesOf(access.users)}) are not restored; --users adds them.`;
-    if (!target.protected) return none(`${left} ${OPEN}`);
-    return wanted === undefined && isWhole && lacksUsers(target.access, access) ? none(left) : none();
+  if (!(wanted ?? (isWhole && !target.protected))) {
+    if (!target.protected)
+      return none(`The users of the backup (${namesOf(access.users)}) are not restored; --users adds them. ${OPEN}`);
+    return wanted === undefined && isWhole ? none(...leftOut(target.access, access)) : none();
   }
   if (target.access === undefined) {
     const detail =
@@ -70,9 +66,18 @@ export function planUsers(
   throw new KvorumError('unsupported_operation', detail);
 }
 
-function lacksUsers(present: SavedUsers | undefined, saved: SavedUsers): boolean {
+/** The warning about the users and tokens that `--users` would add, if there are any. */
+function leftOut(present: SavedUsers | undefined, saved: SavedUsers): readonly string[] {
   const { tokens, users } = missingIn(present ?? { users: [], tokens: [] }, saved);
-  return users.length + tokens.length > 0;
+  const owners = saved.users.filter(({ name }) => tokens.some(({ user }) => user === name));
+  const parts = [
+    ...(users.length > 0 ? [`the users ${namesOf(users)}`] : []),
+    ...(tokens.length > 0 ? [`${tokens.length} tokens of ${namesOf(owners)}`] : []),
+  ];
+  if (parts.length === 0) return [];
+  return [
+    `The cluster has users, so ${parts.join(' and ')} are not restored; --users adds them, also with --no-keys. That brings back any that were deleted or revoked.`,
+  ];
 }
 
 function missingIn(present: SavedUsers, saved: SavedUsers): UserPlan {

@@ -25,7 +25,7 @@ const BACKUP = { protected: true, access: access('old', [ANN, SHOP], [TOKEN]) };
 const OPEN = { protected: false, access: access(null, []) };
 
 function plan(backup: Parameters<typeof planUsers>[0], more: Partial<UserCircumstances>): [string, string] {
-  const circumstances = { wanted: undefined, isWhole: true, overwrites: false, target: OPEN, ...more };
+  const circumstances = { wanted: undefined, isWhole: true, target: OPEN, ...more };
   const { tokens, users, warnings } = planUsers(backup, circumstances);
   return [[...users.map(({ name }) => name), ...tokens.map(({ id }) => id)].join(), warnings.join(' ')];
 }
@@ -55,6 +55,7 @@ t.test('a restore never drops the denials of a user', async (t) => {
   t.strictSame(plan(backup, { target }), ['ann,shop,abcdefgh', '']);
   const having = (user: User): Partial<UserCircumstances> => ({
     target: { protected: true, access: access('new', [ANN, user]) },
+    wanted: true,
   });
   t.strictSame(plan(backup, having(saved)), ['abcdefgh', '']);
   t.matchStrict(plan(backup, having(SHOP)), [/^$/, /other rights/], 'a token gains no flush');
@@ -63,19 +64,23 @@ t.test('a restore never drops the denials of a user', async (t) => {
 t.test('users that exist stay as they are', async (t) => {
   const ann = { ...ANN, password: { ...PASSWORD, hash: base64(32, 2) } };
   const target = { protected: true, access: access('new', [ann]) };
-  t.matchStrict(plan(BACKUP, { target }), [/^shop,abcdefgh$/, /keep their passwords: ann/]);
+  t.matchStrict(plan(BACKUP, { target, wanted: true }), [/^shop,abcdefgh$/, /keep their passwords: ann/]);
   const stronger = { protected: true, access: access('new', [ANN, { ...SHOP, grants: ANN.grants }]) };
-  t.matchStrict(plan(BACKUP, { target: stronger }), [/^$/, /tokens are not restored: shop/]);
+  t.matchStrict(plan(BACKUP, { target: stronger, wanted: true }), [/^$/, /tokens are not restored: shop/]);
 });
 
-t.test('deleted users do not come back to a cluster that is in use', async (t) => {
-  const same = { protected: true, access: access('old', [ANN]) };
-  t.matchStrict(plan(BACKUP, { target: same }), [/^$/, /--users adds them/]);
-  t.matchStrict(plan(BACKUP, { target: { ...same, access: access('new', [ANN]) }, overwrites: true }), [
-    /^$/,
-    /--users/,
-  ]);
-  t.strictSame(plan(BACKUP, { target: same, wanted: true }), ['shop,abcdefgh', '']);
+t.test('a cluster that has users gets none without --users, and is told which', async (t) => {
+  for (const realm of ['old', 'new']) {
+    const having = (...users: User[]): UserCircumstances['target'] => ({
+      protected: true,
+      access: access(realm, users),
+    });
+    const both = /so the users shop and 1 tokens of shop are not restored; --users adds them/;
+    t.matchStrict(plan(BACKUP, { target: having(ANN) }), [/^$/, both]);
+    t.matchStrict(plan(BACKUP, { target: having(ANN, SHOP) }), [/^$/, /so 1 tokens of shop are not restored/]);
+    t.strictSame(plan(BACKUP, { target: having(ANN), wanted: true }), ['shop,abcdefgh', '']);
+  }
+  t.strictSame(plan(BACKUP, { target: BACKUP }), ['', ''], 'nothing is left out');
 });
 
 t.test('users of a backup are checked', async (t) => {
