@@ -44,6 +44,7 @@ export class DatabaseGate {
   /** The error for data commands, if the client turns out to ignore the refusal of its opening SELECT. */
   #ifIgnored: Refusal | null = null;
   #refusal: Refusal | null = null;
+  #lastRefused = 0;
   #prepared: Preparation | null = null;
   /** The current request is the one that has waited for `#prepared`. */
   #hasWaited = false;
@@ -54,6 +55,11 @@ export class DatabaseGate {
 
   get isRefusing(): boolean {
     return this.#refusal !== null;
+  }
+
+  /** The database whose failed SELECT makes the gate refuse data commands; null if it refuses none. */
+  get refusedDatabase(): number | null {
+    return this.#refusal === null ? null : this.#lastRefused;
   }
 
   onSelected(): void {
@@ -71,11 +77,8 @@ export class DatabaseGate {
       'unknown_keyspace',
     );
     this.#ifIgnored = refusal;
-    if (isUnexpected) this.refuse(refusal);
-  }
-
-  /** Refuses data commands until a SELECT succeeds. */
-  refuse(refusal: Refusal): void {
+    this.#lastRefused = database;
+    if (!isUnexpected) return;
     this.#refusal = refusal;
     this.isOpen = false;
   }

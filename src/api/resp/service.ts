@@ -35,7 +35,6 @@ import { Notifications } from './notifications.js';
 import { Pause } from './pause.js';
 import { Rate } from './rate.js';
 import { countEvicted, countExpired, NONE_EXPIRED } from './removed-keys.js';
-import { Refusal } from './replies.js';
 import { maySubscribe } from './rights.js';
 import { ScanCursors } from './scan-cursors.js';
 import { SentinelMonitor } from './sentinel-monitor.js';
@@ -214,16 +213,17 @@ export class RespService implements ConnectionHost {
   }
 
   /**
-   * Refuses the data commands of a dropped keyspace's clients. Disconnects the clients whose database number now
-   * names another keyspace: the number was not final, or a new keyspace has claimed that of an unwritten database.
+   * Disconnects the clients whose database number no longer names their keyspace: it was dropped, the number was not
+   * final, or a new keyspace has claimed that of an unwritten database. A client that has reconnected meanwhile, and was
+   * refused its database, is disconnected again when that exists.
    */
   #onMetadataChanged(): void {
     for (const connection of this.#connections) {
       const { database, gate, keyspace } = connection;
-      if (database === 0) continue;
-      if (this.router.keyspace(keyspace.name) !== keyspace && keyspace.unwritten === undefined)
-        gate.refuse(Refusal.of(new KvorumError('unknown_keyspace', `Keyspace ${keyspace.name} was dropped`)));
-      else if (this.database(database) !== keyspace) connection.dismiss();
+      const refused = gate.refusedDatabase;
+      const wanted = refused === null ? undefined : this.isCluster ? this.databases[refused] : this.database(refused);
+      const isBack = wanted !== undefined && !(wanted instanceof KvorumError);
+      if (isBack || (database !== 0 && this.database(database) !== keyspace)) connection.dismiss();
     }
   }
 

@@ -268,14 +268,10 @@ t.test('a number keeps its keyspace when the topology changes, and when a keyspa
   for (const database of [0, 1.5, '7', 10_000])
     await t.rejects(client.createKeyspace('x', { database }), /whole number/);
   t.matchStrict(await client.createKeyspace('first'), { database: 64 });
-  const ofDropped = await talkTo(t, cluster, 'n1', 'SET k 0', 'SELECT 64');
+  const before = await talkTo(t, cluster, 'n1', 'SET k 0', 'SELECT 64');
   for (const name of ['first', 'five']) await client.dropKeyspace(name);
-  t.matchStrict(await ofDropped('MOVE k 6', 'FLUSHALL', 'SELECT 0', 'GET k'), [
-    /was dropped/,
-    /was dropped/,
-    exactly('+OK'),
-    exactly('0'),
-  ]);
+  t.equal(await before.client.untilClosed(), '', 'a client of a dropped keyspace connects again');
+  const ofDropped = await talkTo(t, cluster, 'n1');
   await ofDropped('SELECT 5', 'MULTI');
   ofDropped.client.send(
     encodeRequest('FUNCTION', 'LOAD', "#!lua name=l\nredis.register_function('f', function() end)"),
@@ -287,6 +283,7 @@ t.test('a number keeps its keyspace when the topology changes, and when a keyspa
   const claims = (): number | undefined => cluster.node('n1').replica.system?.claims.owners.size;
   const claimed = claims();
   t.matchStrict(await client.createKeyspace('five'), { database: 5 });
+  t.equal(await ofDropped.client.untilClosed(), '', 'so does one that was refused the database, once that is back');
   await client.dropKeyspace('five');
   t.equal(claims(), claimed, 'a name has one claim, however often it is created');
   await t.rejects(client.database(5), { code: exactly('unknown_keyspace') });
