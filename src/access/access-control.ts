@@ -172,8 +172,7 @@ export class AccessControl {
     }
     for (const user of users) {
       let known = this.#users.get(user.name);
-      // A recreated name is another user; the topology's user (revision 0) stays the same once it is replicated.
-      if (known !== undefined && known.created !== 0 && known.created !== user.created) {
+      if (known !== undefined && endsLogins(known, user)) {
         known.principal.end();
         known = undefined;
       }
@@ -188,8 +187,9 @@ export class AccessControl {
     const valid = new Map(
       tokens.filter(({ expiresAtMs }) => expiresAtMs === null || expiresAtMs > nowMs).map((token) => [token.id, token]),
     );
-    for (const [id, { principal, token }] of this.#tokens) {
-      if (valid.get(id)?.hash === token.hash && this.#users.has(token.user)) continue;
+    for (const [id, { owner, principal, token }] of this.#tokens) {
+      const user = this.#users.get(token.user)?.user;
+      if (valid.get(id)?.hash === token.hash && user !== undefined && !isDisabledSince(owner.user, user)) continue;
       principal.end();
       this.#tokens.delete(id);
     }
@@ -310,6 +310,17 @@ export class AccessControl {
     if (known.user.password?.hash !== kept.hash) return await this.#verify(key, requester, password);
     return known.user.disabled === true ? null : known.principal;
   }
+}
+
+function isDisabledSince(before: User, after: User): boolean {
+  return after.disabled === true && before.disabled !== true;
+}
+
+/** True if the logins by password end: the name was created again, has another password, or was disabled. */
+function endsLogins({ created, user: before }: Known, after: KnownUsers['users'][number]): boolean {
+  // The topology's user (revision 0) stays the same once it is replicated, although each replica has salted its password.
+  const isOther = created !== 0 && (created !== after.created || before.password?.hash !== after.password?.hash);
+  return isOther || isDisabledSince(before, after);
 }
 
 function tooManyGuesses(waitMs: number): KvorumError {

@@ -193,9 +193,12 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     trackerOf(this)?.onRightsChanged();
   }
 
-  /** Commands that are checked but not answered yet must not use a right that is gone now. */
+  /** Closes the connection if its credential has ended. Unanswered commands must not use a right that is gone now. */
   onRightsChanged(): void {
-    const { denied, grants, unlimited } = this.#principal;
+    const { denied, grants, isKnown, unlimited } = this.#principal;
+    // A client that changes its own user, or has a write in flight, still gets those replies.
+    if (!isKnown && (this.blocked || this.replies.pending === 0)) this.kill();
+    else if (!isKnown) this.dismiss();
     const isKept = (grant: Grant): boolean => grants.some((other) => isDeepStrictEqual(grant, other));
     const isDeniedMore = denied.some((command) => !this.#denied.includes(command));
     if (this.replies.pending > 0 && !unlimited && (isDeniedMore || !this.#grants.every(isKept))) {

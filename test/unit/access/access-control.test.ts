@@ -54,7 +54,7 @@ t.test('passwords', async (t) => {
   const changed = { ...userWith('reader', { role: 'read' }), password: await hashPassword('another one') };
   access.follow({ users: [...others.filter(({ name }) => name !== 'reader'), changed], tokens: [], secret: null });
   t.equal(await access.byPassword('reader', PASSWORD), null, 'the old one is forgotten');
-  t.ok(reader?.mayUse('read', 'default', 'k'), 'who is there goes on');
+  t.equal(reader?.isKnown, false, 'its logins end');
   access.follow({ users: others.filter(({ name }) => name !== 'reader'), tokens: [], secret: null });
   t.ok(reader?.isNobody, 'until the user is removed');
   access.follow({ users: USERS.map((user) => ({ ...user, created: 9 })), tokens: [], secret: null });

@@ -135,7 +135,7 @@ t.test('the first user closes the cluster, and a change holds on every replica',
   });
   t.hasStrict(await ask(second, 'DELETE /admin/users/ann/grants?role=admin', ann), { json: { code: 'last_admin' } });
   t.equal((await ask(second, 'DELETE /admin/users/bob', ann)).status, 200);
-  t.matchStrict(await redis.ask('GET', 'bob-1'), /^-NOAUTH/);
+  await t.rejects(redis.ask('GET', 'bob-1'), /closed/);
   t.equal((await ask(second, 'GET /kv/bob-1', bearer)).status, 401, 'his tokens are gone as well');
   await cluster.close();
 

@@ -60,7 +60,7 @@ t.test('commands need a user with the role', async (t) => {
   const [, , root, , writer] = await client.replies(5);
   t.strictSame([root, writer], ['$4\r\nroot\r\n', '$6\r\nwriter\r\n']);
   access.follow({ users: USERS.filter(({ name }) => name !== 'writer'), tokens: [], secret: null });
-  await expect([['GET x', NOAUTH]]);
+  t.equal(await client.untilClosed(), '');
 });
 
 t.test('channels are as keys of no keyspace, and end with the right to them', async (t) => {
