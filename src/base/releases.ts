@@ -142,8 +142,6 @@ export const PEER_CAPABILITY = {
   /** Sends `busy` in its pings, and pings rarely while idle. */
   busyPings: since(RELEASE_0_2),
 
-  /** Reads commands with `min_revision` (command.proto). */
-  minRevision: since(RELEASE_0_3),
   /** Acknowledges announced subscriptions. */
   subscriptionAcks: since(RELEASE_0_3),
   /** Accepts watch ids and listing cursors that name a history. */
@@ -218,6 +216,8 @@ export const PEER_CAPABILITY = {
   progressReports: since(RELEASE_0_8),
   /** Delivers a committed message once, however many replicas send it (`MessagePosition` in peer.proto). */
   messagePositions: since(RELEASE_0_9),
+  /** Logs the revision floor where the past of a partition is unknown (kv/LEASES.md). */
+  revisionFloors: since(RELEASE_0_10),
 } as const;
 
 /** The part of a transport that knows the protocol version of each peer: 0 while the peer is disconnected. */

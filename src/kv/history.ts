@@ -90,7 +90,7 @@ export class ChangeHistory {
   /** Callback that looks up a key whose last puts were blind, which leads to a call of `settle`. */
   onBlind: (key: KeyString) => void = () => undefined;
   /**
-   * Callback between two commands after the history has grown by UNTRIMMED_BYTES_MAX. The owner should read the changes
+   * Callback between two commands after the history has grown by UNTRIMMED_BYTES_MAX, and before a jump. The owner should read the changes
    * and trim.
    */
   onCrowded: () => void = () => undefined;
@@ -100,6 +100,8 @@ export class ChangeHistory {
   /** The ring slot of revision `last`. */
   #lastSlot = FIRST_CAPACITY - 1;
   #bytes = 0;
+  /** The revisions that the last jump has left out. */
+  #unused = { after: 0, last: 0 };
 
   /** Creates an empty history that continues from `revision`, the state's current one. */
   constructor(revision: Revision) {
@@ -216,10 +218,18 @@ export class ChangeHistory {
     this.trim(0, 0);
   }
 
-  /** Skips the revisions up to `revision`. The history has no gaps, so it drops all earlier ones. */
+  /** Skips the revisions up to `revision`. The history has no gaps, so the owner reads the earlier ones, which are then dropped. */
   jump(revision: Revision): void {
+    this.onCrowded();
+    this.#unused = { after: this.last === this.#unused.last ? this.#unused.after : this.last, last: revision };
     this.last = revision;
     this.trim(0, 0);
+  }
+
+  /** The first revision from `next` on that the last jump has not left out. */
+  resumeAt(next: number): Revision {
+    const { after, last } = this.#unused;
+    return (next > after && next <= last ? last + 1 : next) as Revision;
   }
 
   #slotOf(revision: number): number {

@@ -97,6 +97,8 @@ export interface KvMeta {
   readonly downtimeMs?: number | undefined;
   /** The latest TIME that a logged request has seen, in microseconds since 1970; 0 if absent. */
   readonly scriptTimeUs?: number;
+  /** True from a forced promotion until the next jump of the revision (LEASES.md); false if absent. */
+  readonly awaitsFloor?: boolean;
 }
 
 const FORMAT = RELEASE_0_1.formats.checkpoint;
@@ -177,7 +179,7 @@ export const FRESH: KvMeta = {
 
 export function encodeMeta(meta: KvMeta): Uint8Array {
   const writer = new ByteWriter();
-  const { lag = 0, level = 0, scriptTimeUs = 0, timeMs, unmarkedRevision = 0 } = meta;
+  const { awaitsFloor = false, lag = 0, level = 0, scriptTimeUs = 0, timeMs, unmarkedRevision = 0 } = meta;
   const format = formatOf(meta);
   writer.varint(format);
   writer.varint(meta.revision);
@@ -190,8 +192,9 @@ export function encodeMeta(meta: KvMeta): Uint8Array {
   if (format >= FORMAT_WITH_LAG) writer.varint(lag);
   if (format >= FORMAT_WITH_MARKS) writer.varint(unmarkedRevision);
   if (meta.downtimeMs !== undefined) writer.varint(meta.downtimeMs);
-  // The last field needs no format, because a release that ignores it reads the same keys.
-  if (scriptTimeUs > 0) writer.varint(scriptTimeUs);
+  // The last fields need no format, because a release that ignores them reads the same keys.
+  if (scriptTimeUs > 0 || awaitsFloor) writer.varint(scriptTimeUs);
+  if (awaitsFloor) writer.varint(1);
   return writer.take();
 }
 
@@ -216,6 +219,7 @@ export function decodeMeta(bytes: Uint8Array): KvMeta {
       ...(format >= FORMAT_WITH_MARKS && { unmarkedRevision: reader.varint() }),
       ...(format >= FORMAT_WITH_DOWNTIME && { downtimeMs: reader.varint() }),
       ...(!reader.done && { scriptTimeUs: reader.varint() }),
+      ...(!reader.done && { awaitsFloor: reader.varint() === 1 }),
     };
     return { ...meta, hasForgotten: (flags & 1) === 1, closed: flags >> 1, timeMs, ...optional };
   });

@@ -148,6 +148,10 @@ export class KvState implements KvReader {
   readonly #layers: Layers<Item, ItemMemtable>;
   readonly #expiries: Expiries;
   readonly #fieldExpiries: Expiries;
+  /** See KvMeta. No command depends on it. */
+  awaitsFloor: boolean;
+  /** The revisions that `raise` has left out since the state was opened. */
+  skippedRevisions = 0;
   /** The key that is being written. Each lookup by key in the layers changes it. */
   readonly #probe: KeyProbe;
   /** The number of stored keys, including expired ones that await removal. Keys with blind puts count once settled. */
@@ -179,6 +183,7 @@ export class KvState implements KvReader {
   constructor(
     base: KvBase,
     {
+      awaitsFloor = false,
       closed = 0,
       downtimeMs,
       lag = 0,
@@ -210,6 +215,7 @@ export class KvState implements KvReader {
     this.unmarkedRevision = unmarkedRevision;
     this.downtimeMs = downtimeMs;
     this.scriptTimeUs = scriptTimeUs;
+    this.awaitsFloor = awaitsFloor;
   }
 
   /** The number of keys. As in Redis, expired keys count until they are removed. Settles all blind puts. */
@@ -784,8 +790,10 @@ export class KvState implements KvReader {
   /** Raises the state's revision to at least `revision`, without changing a key. */
   raise(revision: Revision): void {
     if (revision <= this.#revision) return;
-    this.#revision = revision;
     this.history?.jump(revision);
+    this.skippedRevisions += revision - this.#revision;
+    this.#revision = revision;
+    this.awaitsFloor = false;
   }
 
   /**

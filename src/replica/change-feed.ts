@@ -20,6 +20,8 @@ export interface ChangeFeed {
   readonly last: Revision;
   /** Lets watches pass a flush that `first` is past; absent in a group without flushes. */
   readonly flushes?: UnlistedFlushes;
+  /** The first revision from `next` on that no jump to the revision floor has left out; absent in a group without jumps. */
+  resumeAt?(next: number): Revision;
   /** Returns the changes of one revision in [`first`, `last`]; one command may change many keys. */
   at(revision: Revision): readonly Change[];
   /** Returns the command that caused a revision; null for a plain put, for expiry, or if causes are not recorded. */

@@ -372,6 +372,7 @@ export class KvStateMachine {
         unmarkedRevision,
         downtimeMs,
         scriptTimeUs: this.#state.scriptTimeUs,
+        awaitsFloor: this.#state.awaitsFloor,
         ...this.#sessions.meta,
       }),
       revision,
@@ -442,6 +443,21 @@ export class KvStateMachine {
   /** Work units (budget.ts) of all commands applied so far, except plain puts. */
   get work(): number {
     return this.#work;
+  }
+
+  /** True from a forced promotion until the next jump of the revision. */
+  get awaitsFloor(): boolean {
+    return this.#state.awaitsFloor;
+  }
+
+  /** Notes that the log may lack writes before this point, whose revisions must not be used again. */
+  onForced(): void {
+    this.#state.awaitsFloor = true;
+  }
+
+  /** A count that rises with each revision that a command takes, and not with a jump. */
+  get usedRevisions(): number {
+    return this.#state.revision - this.#state.skippedRevisions;
   }
 
   /** The applied state, for running commands on top of entries that are not applied yet. */

@@ -40,6 +40,7 @@ class Followed {
 
   #onChanged(isReplaced: boolean): void {
     const { first, last } = this.#feed;
+    this.#next = this.#feed.resumeAt?.(this.#next) ?? this.#next;
     // Changes that the feed no longer holds may have touched any key.
     if (isReplaced || first > this.#next) {
       for (const watchers of this.#keys.values()) for (const watcher of watchers.keys()) watcher.touch();

@@ -1,13 +1,7 @@
 /** Status and management of a whole keyspace, from the GroupAdmin of each partition that this replica holds. */
 import { assert, assertDefined } from '../../base/assert.js';
-import {
-  parseGroupId,
-  type LogIndex,
-  type OriginId,
-  type ReplicaId,
-  type Revision,
-  type Term,
-} from '../../base/brand.js';
+import { totalRevision } from '../../base/revision-floor.js';
+import { parseGroupId, type LogIndex, type OriginId, type ReplicaId, type Term } from '../../base/brand.js';
 import type { EngineStatus } from '../../engines/engine.js';
 import { votersOnly, type MembershipPair, type PlacedMembership } from '../../engines/raft/membership.js';
 import type {
@@ -72,7 +66,7 @@ export function statusOf(keyspace: Keyspace): KeyspaceStatus {
     ...assertDefined(all[0], 'a keyspace has a group'),
     featureLevel: levels.length === 0 ? undefined : Math.min(...levels),
     keys: all.reduce((sum, { keys }) => sum + keys, 0),
-    revision: all.reduce((sum, { revision }) => sum + revision, 0) as Revision,
+    revision: totalRevision(all),
   };
 }
 

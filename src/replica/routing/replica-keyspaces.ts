@@ -178,7 +178,11 @@ export class ReplicaKeyspaces {
     });
     // A cluster that gets its system group late keeps the history id that it had without one.
     const mint = (): string => replica.admission.history.id ?? identityFrom((mintClientId ?? randomUUID)());
-    const identity = new IdentityProposer(group.member, mint);
+    const identity = new IdentityProposer(
+      group.member,
+      mint,
+      () => !replica.cluster.ids.some((id) => peerLacks(transport, id, PEER_CAPABILITY.revisionFloors)),
+    );
     control.bounds.follow();
     group.onApplied = () => {
       control.scripts.follow();

@@ -32,6 +32,31 @@ for (const replays of [false, true]) {
   });
 }
 
+t.test('a reader of the history gets the changes before a jump, and goes on behind it', async (t) => {
+  const machine = KvStateMachine.open(EMPTY, null);
+  const history = machine.keepHistory();
+  const seen: number[] = [];
+  history.onCrowded = () => seen.push(history.last);
+  machine.applyBatch(batchOf(put('a'), put('b'), raise(HIGH), raise((2 * HIGH) as Revision), put('c')), null);
+  t.strictSame(seen, [2, HIGH]);
+  t.strictSame(
+    [2, 3, HIGH + 1, 2 * HIGH + 2].map((next) => history.resumeAt(next)),
+    [2, 2 * HIGH + 1, 2 * HIGH + 1, 2 * HIGH + 2],
+  );
+  t.equal(machine.usedRevisions, 3);
+});
+
+t.test('a checkpoint remembers a forced promotion until the revision has jumped', async (t) => {
+  const forced = KvStateMachine.open(EMPTY, null);
+  forced.applyBatch(batchOf(put('a')), null);
+  forced.onForced();
+  const machine = KvStateMachine.open(EMPTY, forced.freeze().meta);
+  machine.applyBatch(batchOf(raise(1 as Revision)), null);
+  t.equal(machine.awaitsFloor, true);
+  machine.applyBatch(batchOf(raise(HIGH)), null);
+  t.equal(KvStateMachine.open(EMPTY, machine.freeze().meta).awaitsFloor, false);
+});
+
 t.test('a minimal revision stands alone in its command, which earlier versions therefore refuse', async (t) => {
   const batch = batchOf(raise(5 as Revision));
   t.strictSame([...batch], [0x0a, 2, 0x50, 5]);

@@ -2,10 +2,10 @@ import { Buffer } from 'node:buffer';
 import type { Revision } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { BackupItem, BackupValue } from '../../../backup/items.js';
-import { PEER_CAPABILITY } from '../../../base/releases.js';
 import { elementsOf, isWhole, sizeProblemOf } from '../../../kv/collections/chunk.js';
 import type { CommandResult, Condition, KeyString, Operation } from '../../../kv/types.js';
 import { merges } from '../../../replica/capabilities.js';
+import { PAST_UNKNOWN } from '../../../replica/control/metadata/floors.js';
 import { CollectionLoad, collectionsRefusal, loadOutcomeOf } from '../../../replica/routing/collection-load.js';
 import type { Keyspace, ReadWaiter, WriteOptions, WriteWaiter } from '../../../replica/router.js';
 import { textOfBytes } from '../format/bytes.js';
@@ -236,19 +236,21 @@ export function raiseRevision(exchange: Exchange, keyspace: Keyspace, revision: 
   if (!keyspace.can.order) {
     throw new KvorumError('unsupported_by_engine', `Keyspace ${keyspace.name} has no leader, and no fencing tokens`);
   }
-  // An older replica would stop at the log entry, and the version of a disconnected one is unknown.
-  const lacking = router.system?.lacking(PEER_CAPABILITY.minRevision) ?? [];
-  if (lacking.length > 0) {
-    const detail = `All replicas must run this version. Down or older: ${lacking.join(', ')}`;
-    throw new KvorumError('unsupported_operation', detail);
-  }
   exchange.isRepeatable = true;
   if (forwardedToLeader(exchange, keyspace, 'write')) return;
-  const done = (): void => exchange.json(200, { keyspace: keyspace.name, revision });
-  const waiter: WriteWaiter = {
-    onPut: done,
-    onResult: done,
+  const then = (next: () => void): WriteWaiter => ({
+    onPut: next,
+    onResult: next,
     onError: (_token, error) => exchange.run(() => failOrForward(exchange, keyspace, 'write', error)),
-  };
-  keyspace.submit({ operations: [], minRevision: revision as Revision }, waiter, 0);
+  });
+  const done = (): void => exchange.json(200, { keyspace: keyspace.name, revision });
+  const raise = (): void => keyspace.submit({ operations: [], minRevision: revision as Revision }, then(done), 0);
+  // The cluster of the backup may have had further keyspaces, which users will create here again.
+  if (router.system === undefined) raise();
+  else
+    router.system.group.submit(
+      { operations: [PAST_UNKNOWN] },
+      then(() => exchange.run(raise)),
+      0,
+    );
 }

@@ -15,6 +15,7 @@ import { mediaType } from '../schema/body.js';
 import type { Exchange } from '../exchange.js';
 import { converted, inQuery, integer, needed, queryFlag, queryText, type Field } from '../schema/fields.js';
 import { holderLocation } from '../peers/redirect.js';
+import { REVISION_MAX } from '../../../base/revision-floor.js';
 import { raiseRevision, restoreItems, type RestoreMode } from '../operations/restore.js';
 import { route, type RouteSpec } from '../route.js';
 import * as part from '../schema/json-schema.js';
@@ -23,8 +24,6 @@ import { BACKUP_SETTINGS_ROUTES } from './backup-settings.js';
 const BYTES = 'application/octet-stream';
 /** The socket timeout for the checkpoint that precedes a backup, which is slow after many changes. */
 const CHECKPOINT_MS = 600_000;
-/** The highest revision that a restore may ask for. It leaves 8 * 10^15 exact revisions below 2^53. */
-const RAISED_REVISION_MAX = 10 ** 15;
 /** The wait for keys in transit. It outlasts the two sweeps that settle an abandoned MOVE. */
 const TRANSIT = { firstDelayMs: 20, pauseMs: 2000, waitMs: 30_000 } as const;
 const KEY_KINDS: readonly KeyKind[] = ['collection', 'long'];
@@ -335,11 +334,11 @@ export const BACKUP_ROUTES: readonly RouteSpec[] = [
     tag: 'admin',
     summary: 'Raise the revision of every partition of a keyspace, so that fencing tokens keep rising across a restore',
     description:
-      'No revision is lowered and no key changes. Watches of a partition that is raised end with `compacted`. All replicas must be up, in this version.',
+      'No revision is lowered and no key changes. A watch that lags in a raised partition ends with `compacted`. From now on, new keyspaces begin at the revision floor.',
     fields: {
       keyspace: KEYSPACE,
       revision: needed(
-        integer('revision', { minimum: 1, maximum: RAISED_REVISION_MAX, description: 'Later writes get higher ones' }),
+        integer('revision', { minimum: 1, maximum: REVISION_MAX, description: 'Later writes get higher ones' }),
         '"revision" is missing',
       ),
     },

@@ -9,6 +9,11 @@ import { parse } from '../metadata/records.js';
 const IDENTITY_KEY = 'cluster';
 /** Key of the list of the cluster's recoveries. Releases up to 0.8 replicate it and ignore it. */
 const RECOVERIES_KEY = 'recoveries';
+/**
+ * Exists while the metadata notes every name that has had a keyspace: from the founding until a restore or a recovery.
+ * Release 0.9 notes none, so a cluster in which it has taken part lacks this key.
+ */
+export const NEW_CLUSTER_KEY = 'new-cluster';
 /** Hex digits of the cluster identity: 40 bits tell a cluster from its predecessors, and keep ids short. */
 const IDENTITY_DIGITS = 10;
 
@@ -55,10 +60,13 @@ export function identityPut(identity: string): Extract<Operation, { readonly op:
 export class IdentityProposer {
   readonly #system: RaftMember;
   readonly #mint: () => string;
+  readonly #notesNames: () => boolean;
   #isProposing = false;
   #isKnown = false;
 
-  constructor(system: RaftMember, mint: () => string) {
+  /** `notesNames` returns whether no member runs a release that drops keyspaces without a note. */
+  constructor(system: RaftMember, mint: () => string, notesNames: () => boolean) {
+    this.#notesNames = notesNames;
     this.#system = system;
     this.#mint = mint;
   }
@@ -74,7 +82,8 @@ export class IdentityProposer {
   async #submit(): Promise<void> {
     this.#isProposing = true;
     const put = { ...identityPut(this.#mint()), condition: { kind: 'absent' } } as const;
-    await submitTo(this.#system, { operations: [put] }).catch(() => undefined);
+    const note: Operation = { op: 'put', key: NEW_CLUSTER_KEY, value: new Uint8Array(0) };
+    await submitTo(this.#system, { operations: this.#notesNames() ? [put, note] : [put] }).catch(() => undefined);
     this.#isProposing = false;
   }
 }

@@ -86,6 +86,8 @@ export interface ExecutorOptions {
   readonly append: (payload: Uint8Array) => void;
   /** True while the memtables, the disks or a cache are full, so that proposals wait in the queue. */
   readonly isStalled?: () => boolean;
+  /** See FloorGate.holds. */
+  readonly awaitsFloor?: () => boolean;
   /** See Slice.account. */
   readonly account?: () => Slice['account'];
   /** Reports a damaged block, and returns whether another member is about to lead. */
@@ -220,13 +222,15 @@ export class Executor {
   #passRenewals(log: LeaderLog): void {
     const [first] = this.#renewals;
     if (first === undefined || this.#output !== null || !this.#options.time.canStamp(first.payload)) return;
+    if (this.#options.awaitsFloor?.() === true) return; // The gate needs a moment in which the whole log is applied.
     const after = log.lastIndex === this.#passed.last ? this.#passed.after : log.lastIndex;
     for (const proposal of this.#renewals.splice(0)) this.#submitPlain(proposal);
     this.#passed = { after, last: log.lastIndex };
   }
 
   #mustWait(payload: Uint8Array): boolean {
-    return this.#options.isStalled?.() === true || !this.#options.time.canStamp(payload);
+    const { awaitsFloor, isStalled, time } = this.#options;
+    return isStalled?.() === true || !time.canStamp(payload) || awaitsFloor?.() === true;
   }
 
   #submitPlain(proposal: Proposal): void {

@@ -114,10 +114,10 @@ export class AppliedState {
 
   /** Applies one turn's share of the queued entries, and returns their number. `apply` must call `reached` or `skipped` for each. */
   run(stats: MemberStats, apply: (entry: Entry) => void, mustWait: (entry: Entry) => boolean): number {
-    const revisionBefore = this.revision;
+    const usedBefore = this.kv.usedRevisions;
     const count = this.#queue.run(this.passedIndex, apply, () => this.kv.work, mustWait);
     stats.entriesApplied += count;
-    stats.commandsApplied += this.revision - revisionBefore;
+    stats.commandsApplied += this.kv.usedRevisions - usedBefore;
     return count;
   }
 

@@ -61,6 +61,10 @@ export class AppliedChanges implements ChangeFeed {
     return this.#history.last;
   }
 
+  resumeAt(next: number): Revision {
+    return this.#history.resumeAt(next);
+  }
+
   at(revision: Revision): readonly Change[] {
     return this.#history.at(revision);
   }

@@ -1,4 +1,3 @@
-import type { Revision } from '../../../base/brand.js';
 import type { ChangeHistory } from '../../../state-machine/index.js';
 import type { KeyFeed, KeyObserver } from '../../change-feed.js';
 
@@ -34,7 +33,7 @@ export class OrderedKeyFeed implements KeyFeed {
     if (!this.isObserved) return;
     const history = this.#currentHistory();
     const { first, flushed, last } = history;
-    const [next, isReplaced] = [this.#next, history !== this.#history];
+    const [next, isReplaced] = [history.resumeAt(this.#next), history !== this.#history];
     this.#history = history;
     this.#next = last + 1;
     for (const observer of this.#observers) {
@@ -43,7 +42,7 @@ export class OrderedKeyFeed implements KeyFeed {
         else observer.onGap();
         continue;
       }
-      for (let revision = next as Revision; revision <= last; revision++) {
+      for (let revision = next; revision <= last; revision++) {
         if (revision === flushed) observer.onFlush();
         for (const key of history.keysAt(revision)) observer.onKey(key, revision, '');
       }

@@ -29,6 +29,7 @@ import type { AppliedState } from './applied-state.js';
 import type { CatchUp } from './catch-up.js';
 import type { AppliedChanges } from './changes.js';
 import type { OrderedEffects, OrderedEngine, OrderedEvent, OrderedPersist } from './engine.js';
+import type { FloorGate } from './floor-gate.js';
 import { atKnownLevel, type GroupLevel } from './group-level.js';
 import { IS_CHECKED, type CheckedMessage, type LogCheck } from './log-check.js';
 import type { LogReader } from './log-reader.js';
@@ -140,6 +141,7 @@ export abstract class OrderedMember<
   readonly #options: OrderedMemberOptions;
   readonly #replays: Replays;
   readonly #catchUp: CatchUp;
+  readonly #floorGate: FloorGate;
   #nextCheckMs = 0;
   #role = 'follower';
   #leader: ReplicaId | null = null;
@@ -174,6 +176,7 @@ export abstract class OrderedMember<
     this.transfers = parts.transfers;
     this.#replays = parts.replays;
     this.#catchUp = parts.catchUp;
+    this.#floorGate = parts.floor;
     this.applied.onProgress = () => {
       options.keepAlive?.();
       if (this.#isReplaying) options.onReplayProgress?.();
@@ -501,6 +504,8 @@ export abstract class OrderedMember<
     const dueMs = this.#options.dueMs?.(nowMs) ?? nowMs;
     this.executor.tick(dueMs);
     this.groupLevel.check();
+    // The floor of a forced promotion does not wait for a write, since the next leader may run a release without the gate.
+    if (this.applied.kv.awaitsFloor && !this.executor.holdsEffects) this.#floorGate.holds();
     this.writes.expire(dueMs);
     this.writes.expireDeferred(dueMs);
     if (this.writes.hasReadsToHandOver) this.#options.wake();

@@ -3,6 +3,7 @@ import type { KvorumError } from '../../../base/errors/error.js';
 import { DEFAULT_POLICY, limitsOf } from '../../../commands/budget.js';
 import type { Entry } from '../../../engines/entry.js';
 import type { MembershipPair } from '../../../engines/raft/membership.js';
+import { BatchBuilder } from '../../../kv/batch-builder.js';
 import { BatchCompressor } from '../../../kv/compressed-batch.js';
 import { ADMISSION_LEVEL, EVICTION_LEVEL, LEAD_LEVEL } from '../../../kv/feature-level.js';
 import type { Holder, PartitionAccount } from '../../accounts/account.js';
@@ -21,6 +22,7 @@ import { AppliedChanges } from './changes.js';
 import { Drainer } from './drainer.js';
 import type { OrderedEffects, OrderedEngine, OrderedEvent } from './engine.js';
 import { Evictor } from './evictor.js';
+import { FloorGate } from './floor-gate.js';
 import { atKnownLevel, GroupLevel } from './group-level.js';
 import type { HaltableMember } from './ordered-writes.js';
 import { LogCheck, type LogCheckOptions } from './log-check.js';
@@ -47,6 +49,8 @@ export interface OrderedMemberOptions extends MemberOptions {
   readonly comparesLogs?: ((peer: ReplicaId) => boolean | null) | undefined;
   /** Registers the member with the account of its keyspace; absent for the system group. */
   readonly openAccount?: ((holder: Holder) => PartitionAccount) | undefined;
+  /** See FloorGateOptions.required; 0 if absent. */
+  readonly requiredRevision?: (() => number | null) | undefined;
   /** Set for a member that is being rebuilt. */
   readonly rejoin?: Rejoin | undefined;
   /** Reports each applied entry to tests and to the simulator's checkers. */
@@ -91,6 +95,7 @@ export class MemberParts<Extra extends object> {
   readonly applied: AppliedState;
   readonly catchUp = new CatchUp();
   readonly groupLevel: GroupLevel;
+  readonly floor: FloorGate;
   readonly feed: AppliedChanges;
   readonly time: TimeEntries;
   readonly compressor: BatchCompressor;
@@ -115,6 +120,7 @@ export class MemberParts<Extra extends object> {
     this.#hooks = hooks;
     this.applied = atKnownLevel(options.group, () => new AppliedState(options.store, 0 as Term, options.cacheBudget));
     this.groupLevel = this.#createLevel(options);
+    this.floor = this.#createFloor(options);
     this.feed = new AppliedChanges(this.applied, options);
     this.time = this.#createTime(options);
     const members = (): ReplicaId[] => member.memberships.latest.membership.members.map(({ id }) => id);
@@ -199,6 +205,7 @@ export class MemberParts<Extra extends object> {
       append: this.#propose,
       isStalled: () =>
         this.transfers.isStalled || this.disks?.isCongested === true || this.evictor?.holdsWrites === true,
+      awaitsFloor: () => this.floor.holds(),
       account: () => this.account?.keyspace,
       disks: this.disks,
       expectsHandover: options.expectsHandover,
@@ -266,6 +273,24 @@ export class MemberParts<Extra extends object> {
         const before = this.#hooks.core()?.lastIndex;
         this.#propose(payload);
         return this.#hooks.core()?.lastIndex !== before;
+      },
+    });
+  }
+
+  #createFloor({ agreedTime, clock, requiredRevision = () => 0 }: OrderedMemberOptions): FloorGate {
+    return new FloorGate({
+      state: this.applied,
+      required: requiredRevision,
+      level: () => this.groupLevel.current,
+      isForcing: () =>
+        this.applied.term !== this.#hooks.core()?.term && this.#hooks.logCheck.forcedTerm() > this.applied.term,
+      nowMs: () => (agreedTime ?? ownTime(clock)).nowMs(),
+      ledIndex: () => (this.#leadsAppliedLog() ? (this.#hooks.core()?.lastIndex ?? null) : null),
+      raise: (minRevision) => {
+        const builder = new BatchBuilder(true);
+        builder.addCommand({ operations: [], minRevision });
+        const batch = builder.take(this.time.isWanted);
+        if (this.time.canStamp(batch)) this.time.stamp(batch, this.#propose);
       },
     });
   }

@@ -415,7 +415,10 @@ export class SemisyncMember extends OrderedMember<SemisyncEvent, SemisyncEffects
   }
 
   protected override onEntryApplied(entry: Entry): void {
-    if (epochHeaderOf(entry).lossPossible) this.#onForced(entry.term);
+    if (epochHeaderOf(entry).lossPossible) {
+      this.#onForced(entry.term);
+      this.applied.kv.onForced();
+    }
     if (entry.kind === 'quorum') this.operators.onChanged(entry.index);
     this.#digests.onApplied(entry.index);
   }

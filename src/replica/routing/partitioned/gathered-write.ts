@@ -2,6 +2,7 @@ import type { Revision, Term } from '../../../base/brand.js';
 import type { Dot } from '../../../base/dot.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { errorOfAll } from '../../../base/errors/partial.js';
+import { totalRevision } from '../../../base/revision-floor.js';
 import { budgetRefusal } from '../../../commands/budget.js';
 import type { CommandPartResult, CommandResult, OperationResult } from '../../../kv/types.js';
 import type { WriteWaiter } from '../../router.js';
@@ -80,7 +81,7 @@ export class GatheredWrite implements WriteWaiter {
     return {
       ...(replies !== undefined && { replies }),
       ...(published !== undefined && { published }),
-      revision: results.reduce((sum, { revision }) => sum + revision, 0) as Revision,
+      revision: totalRevision(results),
       operations,
       error: results.find(({ error }) => error !== null)?.error ?? null,
       duplicate: results.every(({ duplicate }) => duplicate),

@@ -1,4 +1,5 @@
 import type { Revision, Term } from '../../../base/brand.js';
+import { totalRevision } from '../../../base/revision-floor.js';
 import type { ElementReader } from '../../../kv/collections/elements.js';
 import { restOf } from '../../../kv/scan.js';
 import type { Item, KeyString, KeyVersion, KvReader, ScanOptions, ScanPage } from '../../../kv/types.js';
@@ -70,18 +71,14 @@ export class MergedReader implements KvReader {
   }
 
   get size(): number {
-    return this.#sum(({ size }) => size);
+    let size = 0;
+    for (const reader of this.parts.values()) size += reader.size;
+    return size;
   }
 
-  /** The sum of the partitions' revisions, which grows whenever one of them changes. */
+  /** The sum of the partitions' revisions, which changes whenever one of them does. */
   get revision(): Revision {
-    return this.#sum(({ revision }) => revision) as Revision;
-  }
-
-  #sum(of: (reader: KvReader) => number): number {
-    let sum = 0;
-    for (const reader of this.parts.values()) sum += of(reader);
-    return sum;
+    return totalRevision(this.parts.values());
   }
 
   get nowMs(): number | null {

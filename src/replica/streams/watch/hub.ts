@@ -57,9 +57,13 @@ export class WatchHub {
     return (this.#feed.flushes ?? this.#feed).first;
   }
 
+  #resumeAt(next: Revision): Revision {
+    return this.#feed.resumeAt?.(next) ?? next;
+  }
+
   /** Throws `compacted` unless the changes from this revision on are retained. */
   check(from: Revision): void {
-    if (from < this.#first) throw compacted(from, this.#feed);
+    if (this.#resumeAt(from) < this.#first) throw compacted(from, this.#feed);
   }
 
   /** Starts a watch at revision `from`, which is at most the next revision. Throws like `check`. */
@@ -79,6 +83,7 @@ export class WatchHub {
     const { flushes } = this.#feed;
     if (flushes !== undefined) flushes.isWanted = true;
     const stop = this.#feed.listen((isReplaced) => {
+      this.#next = this.#resumeAt(this.#next);
       if (isReplaced || this.#next < this.#first) this.#endAll();
       else this.#onChanged();
     });
@@ -160,6 +165,7 @@ export class WatchHub {
   resume(watching: Watching): void {
     if (watching.ended || watching.isCurrent) return;
     const { filter, watcher } = watching;
+    watching.next = this.#resumeAt(watching.next);
     if (watching.next < this.#first) return this.#compacted(watching);
     const end = Math.min(this.#next, watching.next + REVISIONS_PER_TURN);
     for (let bytes = 0; watching.next < end && bytes < BYTES_PER_TURN; watching.next = after(watching.next)) {
