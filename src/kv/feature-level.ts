@@ -88,6 +88,9 @@ export const QUEUED_CALLS_LEVEL = 8;
 /** The feature level from which a cluster can be archived: every replica then serves its logs. */
 export const ARCHIVE_LEVEL = 8;
 
+/** The feature level from which a merging keyspace has assignments with a comparison (ZADD GT and LT). */
+export const COMPARISONS_LEVEL = 9;
+
 /** The highest feature level that changed a format. Commands may add levels (state-machine/supported-level.ts). */
 export const FORMAT_LEVEL = 9;
 

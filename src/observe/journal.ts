@@ -56,7 +56,6 @@ const DESCRIPTIONS: Readonly<Record<string, (fields: Fields) => Described | null
   integrity_repaired: ({ peer }) => [text`repaired data from ${peer}`],
   replica_replaced: ({ replaced }) => [text`admitted a new data directory of ${replaced}`],
   data_dir_set_aside: ({ detail }) => ['set its data directory aside', detail],
-  writes_returned: ({ group, writes }) => [text`took ${writes} writes to ${labelOf(group)} from its returned disk`],
   writes_not_returned: ({ detail, group }) => [text`may have left writes to ${labelOf(group)} in set-aside`, detail],
   damage_found: ({ detail, group }) => [`found damage in ${keyspaceOf(group) ?? 'a file'}`, detail],
   damage_repaired: () => ['rewrote a damaged file'],

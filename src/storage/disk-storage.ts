@@ -31,7 +31,7 @@ import { nodeFileSystem } from './node-file-system.js';
 import { ReserveFile, START_BYTES } from './reserve.js';
 import { storageError } from './runs/errors.js';
 import { DEFAULT_TUNING, type RunHost, type RunTuning } from './runs/index.js';
-import { RETURNED_DIR, SalvageDirectory } from './salvage.js';
+import { SalvageDirectory } from './salvage.js';
 import { SelfRepair } from './scrub/self-repair.js';
 import { completeSetAside, SetAsideArea, SETTING_ASIDE } from './set-aside.js';
 import type {
@@ -300,7 +300,6 @@ class DiskStorage implements Storage {
   readonly log: SegmentedLog;
   readonly lostWrites: LostWritesDirectory;
   readonly salvage: SalvageDirectory;
-  readonly returned: SalvageDirectory;
   readonly #opened: Opened;
   readonly scrubber: SelfRepair | undefined;
   #file: IdentityFile;
@@ -322,7 +321,6 @@ class DiskStorage implements Storage {
     this.log = opened.log;
     this.lostWrites = new LostWritesDirectory(opened.fs, join(opened.dir, DATA_DIR.lostWrites));
     this.salvage = new SalvageDirectory(opened.fs, opened.dir);
-    this.returned = new SalvageDirectory(opened.fs, opened.dir, RETURNED_DIR);
     this.#fileBytes = readFileSync(opened.fs, join(opened.dir, IDENTITY_FILE));
     this.scrubber = this.#startScrubber(options);
   }

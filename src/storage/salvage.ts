@@ -1,12 +1,10 @@
 import { join } from 'node:path';
 import { crc32 } from 'node:zlib';
 import type { GroupId } from '../base/brand.js';
-import { namesIn, readFileSync, replaceFileSync, type FileSystem } from './file-system.js';
+import { readFileSync, replaceFileSync, type FileSystem } from './file-system.js';
 import type { Salvage } from './storage.js';
 
 export const SALVAGE_DIR = 'salvaged';
-/** Unlike SALVAGE_DIR, it stays in place when the data directory is set aside. */
-export const RETURNED_DIR = 'returned';
 /** The length and the CRC-32 of a batch, both little-endian. */
 const HEADER_BYTES = 8;
 
@@ -15,16 +13,9 @@ export class SalvageDirectory implements Salvage {
   readonly #fs: FileSystem;
   readonly #dir: string;
 
-  constructor(fs: FileSystem, dataDir: string, name = SALVAGE_DIR) {
+  constructor(fs: FileSystem, dataDir: string) {
     this.#fs = fs;
-    this.#dir = join(dataDir, name);
-  }
-
-  groups(): readonly GroupId[] {
-    return namesIn(this.#fs, this.#dir).flatMap((name) => {
-      const group = name.replaceAll(/%[0-7][\dA-F]/g, (code) => decodeURIComponent(code)) as GroupId;
-      return /^[^/]+\/\d+$/.test(group) && encodeURIComponent(group) === name ? [group] : [];
-    });
+    this.#dir = join(dataDir, SALVAGE_DIR);
   }
 
   #pathOf(group: GroupId): string {

@@ -331,8 +331,6 @@ export interface Scrubbing {
 
 /** Keeps the batches of a leaderless group from the time that its logs are voided until it is rebuilt. */
 export interface Salvage {
-  /** The groups that have batches. */
-  groups(): readonly GroupId[];
   /** The stored batches, without damaged ones. */
   read(group: GroupId): readonly Uint8Array[];
   /** Durably replaces the group's batches. Throws a system error. */
@@ -367,8 +365,6 @@ export interface Storage {
   recordRepair(record: RepairRecord): void;
   /** Absent without a data directory. */
   readonly salvage?: Salvage;
-  /** The batches that a retired directory has left for its successor. Absent like `salvage`. */
-  readonly returned?: Salvage;
   /** The longest time for which a lease promise of this replica may hold; 0 if it makes none. */
   readonly promiseMs: number;
   /** Durably replaces that time. Throws storage_failed. */

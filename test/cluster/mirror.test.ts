@@ -5,6 +5,7 @@ import pg from 'pg';
 import t, { type Test } from 'tap';
 import { feedSource, MirrorFeed } from '../../src/cli/transfer/mirror-feed.js';
 import { connect, type KvorumClient } from '../../src/client/client.js';
+import { putEach } from '../fixtures/put-each.js';
 import { retryUntil } from '../fixtures/until.js';
 import { startCalmCluster } from './calm-cluster.js';
 import { run } from '../cli/program.js';
@@ -101,7 +102,12 @@ t.test('a mirror has each change once, wherever it is cut off', async (t) => {
     const value = 'x'.repeat(50_000);
     const keys = Array.from({ length: 400 }, (_, at) => `key${at}`).sort();
     for (let at = 0; at < keys.length; at += 50) {
-      await retryUntil('a batch', () => halved.mput(keys.slice(at, at + 50).map((key) => [key, value])));
+      await retryUntil('a batch', () =>
+        putEach(
+          halved,
+          keys.slice(at, at + 50).map((key) => [key, value]),
+        ),
+      );
     }
     const feed = new MirrorFeed(feedSource(halved, 'halved'), null, ending.signal);
     const copied = new Set<string>();

@@ -10,6 +10,7 @@ import { run } from '../cli/program.js';
 import { CURRENT_CLI } from '../compat/build.js';
 import { Nodes } from '../fixtures/nodes.js';
 import { exactly } from '../fixtures/patterns.js';
+import { putEach } from '../fixtures/put-each.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { PATIENCE_MS } from '../fixtures/until.js';
 import { startCalmCluster } from './calm-cluster.js';
@@ -82,7 +83,10 @@ t.test('a protected cluster is restored after the loss of all hosts', async (t) 
   const [shop, admin] = [await old().createToken('shop'), await old().createToken('ann')];
   await old().createKeyspace('audit', { engine: 'semisync', writeQuorum: 2, reads: 'strong' });
   await old().setWriteQuorum(2, 'feed');
-  await old('placed').mput(Array.from({ length: 40 }, (_, at) => [`key ${at}`, 'value'] as const));
+  await putEach(
+    old('placed'),
+    Array.from({ length: 40 }, (_, at) => [`key ${at}`, 'value'] as const),
+  );
   const far = new ItemWriter();
   far.add({ key: 'far', revision: 1, values: [{ source: Buffer.from('x'), start: 0, end: 1, expiresAtMs: FAR_MS }] });
   await old().restoreItems('default', far.take());

@@ -12,7 +12,7 @@ import { generation0Of, generationOf, lastDeadlineOf, NO_KEY, shownOf, type Merg
 import { KeyBusy } from '../../kv/merged/key-busy.js';
 import type { GroupReader } from '../../kv/merged/reader.js';
 import type { Straggler } from '../../kv/merged/records.js';
-import { isEmptyRegister, shareOf, type Share } from '../../kv/merged/register.js';
+import { isEmptyRegister, shareOf, type Comparison, type Share } from '../../kv/merged/register.js';
 import { NONE } from '../../kv/merged/stamp.js';
 import type { MergedState } from '../../kv/merged/state.js';
 import type { Item, KeyEvent, KeyString } from '../../kv/types.js';
@@ -40,6 +40,8 @@ export class EffectRecorder {
   readonly effects: EffectList;
   /** False at feature level 4, where generation 0 is always open and a creation clears it. */
   readonly hasGenerations: boolean;
+  /** Whether all members know assignments with a comparison. */
+  readonly hasComparisons: boolean;
   readonly #state: MergedState;
   readonly #reader: GroupReader;
   readonly #origin: OriginId;
@@ -54,12 +56,13 @@ export class EffectRecorder {
     state: MergedState,
     reader: GroupReader,
     origin: OriginId,
-    hasGenerations: boolean,
+    { hasComparisons, hasGenerations }: Pick<EffectRecorder, 'hasComparisons' | 'hasGenerations'>,
     closedTo: () => number,
   ) {
     this.#closedTo = closedTo;
     this.effects = new EffectList(state, origin);
     this.hasGenerations = hasGenerations;
+    this.hasComparisons = hasComparisons;
     this.#state = state;
     this.#reader = reader;
     this.#origin = origin;
@@ -265,7 +268,7 @@ export class EffectRecorder {
   }
 
   /** Assigns an element of a prepared key, or with null removes it. */
-  assign(target: Target, member: Uint8Array, value: Uint8Array | null): void {
+  assign(target: Target, member: Uint8Array, value: Uint8Array | null, comparison?: Comparison): void {
     const { deadlineMs, key, part } = target;
     const first = this.#target(key);
     for (const generation of this.#open(key)) {
@@ -274,7 +277,7 @@ export class EffectRecorder {
         this.effects.add({ kind: 'remove', key, generation, part, member }, member.length);
       else
         this.effects.add(
-          { kind: 'assign', key, generation, deadlineMs, part, member, value },
+          { kind: 'assign', key, generation, deadlineMs, part, member, value, comparison },
           member.length + value.length,
         );
       this.effects.cut(key, generation, part, member, this.#sharesOf(target, generation, member));

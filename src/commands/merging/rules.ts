@@ -1,4 +1,5 @@
 /** How each write command behaves in a merging keyspace. A command that is not listed is refused. */
+import { COMPARISONS, type Comparison } from '../../kv/merged/register.js';
 import { wordOf } from '../arguments.js';
 import type { Arguments } from '../definition.js';
 import { parseSetOptions } from '../strings.js';
@@ -9,6 +10,8 @@ export type Intent =
   | 'assign'
   /** An assignment with KEEPTTL. */
   | 'update'
+  /** An assignment that only raises, or only lowers, a score. */
+  | Comparison
   | 'increment'
   /** Only the deadline is new. */
   | 'expire'
@@ -30,7 +33,15 @@ const INTENTS: ReadonlyMap<string, Intent> = new Map(
   ),
 );
 
-const ZADD_OPTIONS: ReadonlySet<string> = new Set(['nx', 'xx', 'gt', 'lt', 'ch']);
+const ZADD_OPTIONS: ReadonlySet<string> = new Set(['nx', 'xx', 'gt', 'lt', 'ch', 'incr']);
+const EXPIRES: ReadonlySet<string> = new Set(['expire', 'pexpire', 'expireat', 'pexpireat']);
+
+/** The options of ZADD or GEOADD, which follow the key. */
+function memberOptionsOf(args: Arguments): readonly string[] {
+  const options: string[] = [];
+  for (let at = 1; ZADD_OPTIONS.has(wordOf(args[at])); at++) options.push(wordOf(args[at]));
+  return options;
+}
 
 function setOptionsOf(name: string, args: Arguments): ReturnType<typeof parseSetOptions> {
   if (name === 'set') return args.length > 2 ? parseSetOptions(args, 'set') : null;
@@ -40,9 +51,9 @@ function setOptionsOf(name: string, args: Arguments): ReturnType<typeof parseSet
 
 export function intentOf(name: string, args: Arguments): Intent {
   if (name === 'zadd') {
-    let at = 1;
-    while (ZADD_OPTIONS.has(wordOf(args[at]))) at++;
-    if (wordOf(args[at]) === 'incr') return 'increment';
+    const options = memberOptionsOf(args);
+    if (options.includes('incr')) return 'increment';
+    return COMPARISONS.find((each) => options.includes(each)) ?? 'assign';
   }
   return setOptionsOf(name, args)?.ttl === 'keepttl' ? 'update' : (INTENTS.get(name) ?? 'assign');
 }
@@ -62,6 +73,14 @@ export function orderedPartOf(name: string, args: Arguments): string | null {
 function refusedOption(name: string, args: Arguments): string | null {
   if (name === 'delex') return args.length > 1 ? 'a condition' : null;
   if (name === 'sort') return keysOf(callNamed(name), args).length > 1 ? 'STORE' : null;
+  if (name === 'zadd' || name === 'geoadd')
+    return (
+      memberOptionsOf(args)
+        .find((option) => option === 'nx' || option === 'xx')
+        ?.toUpperCase() ?? null
+    );
+  // Of concurrent deadlines the latest wins, which is the opposite of LT.
+  if (EXPIRES.has(name)) return args.slice(2).some((option) => wordOf(option) === 'lt') ? 'LT' : null;
   const options = setOptionsOf(name, args);
   if (options === null) return null;
   if (options.comparison !== null) return 'a condition';

@@ -6,10 +6,12 @@ import { Hash } from '../../kv/collections/hash.js';
 import { MemberSet } from '../../kv/collections/set.js';
 import { SortedSet } from '../../kv/collections/sorted-set.js';
 import { CommandAborted } from '../../kv/containment.js';
+import { COMPARISONS_LEVEL } from '../../kv/feature-level.js';
 import type { Sketch } from '../../kv/hyperloglog.js';
 import { elementValue } from '../../kv/merged/collection.js';
 import { NO_BYTES, valueOfScore } from '../../kv/merged/fields.js';
 import type { ElementType } from '../../kv/merged/generation.js';
+import type { Comparison } from '../../kv/merged/register.js';
 import type { CollectionType, Item, KeyEvent, KeyString } from '../../kv/types.js';
 import type { Arguments, CallSpec } from '../definition.js';
 import { StagedTransaction, type KeysBelow, type StagingOptions, type Transaction } from '../transaction.js';
@@ -47,6 +49,9 @@ export class RecordingTransaction extends StagedTransaction {
     const what = orderedPartOf(name, args);
     if (what !== null) this.#refuse(what);
     this.#intent = intentOf(name, args);
+    if (comparisonOf(this.#intent) === undefined || this.#recorder.hasComparisons) return;
+    this.refusal ??= `ZADD with GT or LT merges from feature level ${COMPARISONS_LEVEL}, once all replicas are upgraded and connected`;
+    throw new CommandAborted(`ERR ${this.refusal}`);
   }
 
   override notify(event: KeyEvent, key: KeyString): void {
@@ -155,6 +160,10 @@ export class RecordingTransaction extends StagedTransaction {
   }
 }
 
+function comparisonOf(intent: Intent): Comparison | undefined {
+  return intent === 'gt' || intent === 'lt' ? intent : undefined;
+}
+
 function* elementsOf(collection: Collection): Generator<readonly [member: Uint8Array, value: Uint8Array]> {
   if (collection.type === 'zset') {
     for (const { member, score } of new SortedSet(collection).entries()) yield [member, valueOfScore(score)];
@@ -192,7 +201,7 @@ class Journal implements ElementJournal {
     const isAdded =
       this.#intent === 'increment' &&
       this.#recorder.increment(target, member, elementValue(this.#collection, member), value);
-    if (!isAdded) this.#recorder.assign(target, member, value);
+    if (!isAdded) this.#recorder.assign(target, member, value, comparisonOf(this.#intent));
   }
 
   onRemoved(member: Uint8Array): void {

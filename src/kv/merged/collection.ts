@@ -150,7 +150,7 @@ export class MergedCollection {
     const { assignments, shares } = register;
     const first = assignments[0];
     if (first?.value !== SHOWN) return register;
-    return { assignments: assignments.with(0, { stamp: first.stamp, value: this.valueOf(member) }), shares };
+    return { assignments: assignments.with(0, { ...first, value: this.valueOf(member) }), shares };
   }
 
   /** Reads a page as MemberTable does, in an order that is the same at all members. */

@@ -26,7 +26,7 @@ import { checkCuts } from './cuts.js';
 import { checkValue, readBytes, readElementType, readList, readName, readPart, writeBytes, writePart, writeText, type OriginCodec } from './fields.js'; // prettier-ignore
 import { PARTS, type ElementType, type Part, type RegisterPart } from './generation.js';
 import { GENERATION_0, isSameId, readId, writeId, type GenerationId } from './generation-id.js';
-import type { Increment } from './register.js';
+import type { Comparison, Increment } from './register.js';
 import { checkSketch } from './sketches.js';
 
 /** The bit of a type in the `scope` of a clear. */
@@ -53,7 +53,14 @@ export type GenerationEffect = Readonly<
       | { kind: 'adopt'; deadlineMs: number; ranksAfter: number; value: Uint8Array }
       | { kind: 'load'; load: number; next: number }
       | { kind: 'expire'; deadlineMs: number }
-      | { kind: 'assign'; deadlineMs: number; part: ElementType; member: Uint8Array; value: Uint8Array }
+      | {
+          kind: 'assign';
+          deadlineMs: number;
+          part: ElementType;
+          member: Uint8Array;
+          value: Uint8Array;
+          comparison?: Comparison | undefined;
+        }
       | { kind: 'remove'; part: ElementType; member: Uint8Array }
       | ({ kind: 'increment'; deadlineMs: number; part: RegisterPart; member: Uint8Array } & Increment)
       | { kind: 'sketch'; deadlineMs: number; value: Uint8Array }
@@ -93,6 +100,8 @@ const END = 0;
 const KEY = 1;
 const GENERATION = 17;
 const CODE = { clear: 2, cut: 3, set: 4, unset: 5, expire: 6, assign: 7, remove: 8, increment: 9, sketch: 10, raise: 11, dropItem: 12, event: 13, settle: 14, adopt: 15, lapse: 16, announce: 18, revoke: 19, load: 20 } as const; // prettier-ignore
+/** The codes of an `assign` with a comparison. */
+const COMPARING = { gt: 21, lt: 22 } as const;
 /** A register of a HyperLogLog has six bits. */
 const RANKS = 64;
 
@@ -169,7 +178,7 @@ export class EffectWriter {
 }
 
 function writeEffect(writer: ByteWriter, effect: Effect): void {
-  writer.byte(CODE[effect.kind]);
+  writer.byte(effect.kind === 'assign' && effect.comparison ? COMPARING[effect.comparison] : CODE[effect.kind]);
   if ('deadlineMs' in effect) writer.varint(effect.deadlineMs);
   if ('member' in effect) {
     writePart(writer, effect.part);
@@ -325,6 +334,14 @@ function readWithDeadline(reader: ByteReader, code: number, key: KeyString, gene
     case CODE.assign: {
       const part = readElementType(reader);
       return { kind: 'assign', key, generation, deadlineMs, part, member: readBytes(reader), value: readBytes(reader) };
+    }
+    case COMPARING.gt:
+    case COMPARING.lt: {
+      const part = readElementType(reader);
+      if (part !== 'zset') throw new DecodeError('a comparison of values that are no scores');
+      const [member, value] = [readBytes(reader), readBytes(reader)];
+      const comparison = code === COMPARING.gt ? 'gt' : 'lt';
+      return { kind: 'assign', key, generation, deadlineMs, part, member, value, comparison };
     }
     case CODE.increment: {
       const part = readPart(reader);

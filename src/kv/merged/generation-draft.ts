@@ -201,10 +201,10 @@ export class GenerationDraft implements CollectionObserver {
     );
   }
 
-  #assign({ member, part, value }: EffectOf<'assign'>, stamp: Stamp, hasSeen: HasSeen): void {
+  #assign({ comparison, member, part, value }: EffectOf<'assign'>, stamp: Stamp, hasSeen: HasSeen): void {
     const collection = this.collection(part);
     const before = collection.registerOf(member);
-    const assignments = superseded(before.assignments, { stamp, value }, hasSeen);
+    const assignments = superseded(before.assignments, { stamp, value, ...(comparison && { comparison }) }, hasSeen);
     collection.replace(member, before, { assignments, shares: unseen(before.shares, hasSeen) });
   }
 

@@ -23,7 +23,7 @@ import { readBytes, readElementType, readList, writeBytes, writePart, type Origi
 import { isBlank, type Addition, type Deadline, type Generation, type LoadMark, type StoredCollection, type StringVersion } from './generation.js'; // prettier-ignore
 import { GENERATION_0, readId, writeId, type GenerationId } from './generation-id.js';
 import { generation0Of, stringIn, type MergedKey, type StoredArchive, type StoredUnion } from './key.js';
-import type { Register, Share } from './register.js';
+import { COMPARISONS, type Assignment, type Register, type Share } from './register.js';
 import { isSameStamp, NONE, type Stamp, type Stamped } from './stamp.js';
 
 /** Stands for the value of a register's only assignment, which the collection holds anyway. */
@@ -92,9 +92,9 @@ export class KeyCodec {
   writeRegister(writer: ByteWriter, { assignments, shares }: Register, omitsValues = false): void {
     this.#begin(false);
     writer.varint(assignments.length);
-    for (const { stamp, value } of assignments) {
+    for (const { comparison, stamp, value } of assignments) {
       this.#writeStamp(writer, stamp);
-      writer.byte(Number(!omitsValues));
+      writer.byte(Number(!omitsValues) + (comparison === undefined ? 0 : 2 * (1 + COMPARISONS.indexOf(comparison))));
       if (!omitsValues) writeBytes(writer, value);
     }
     this.#writeShares(writer, shares);
@@ -102,10 +102,15 @@ export class KeyCodec {
 
   readRegister(reader: ByteReader): Register {
     this.#begin(false);
-    const assignments = readList(reader, () => ({
-      stamp: this.#readStamp(reader),
-      value: reader.byte() === 0 ? SHOWN : readBytes(reader),
-    }));
+    const assignments = readList(reader, (): Assignment => {
+      const stamp = this.#readStamp(reader);
+      const flags = reader.byte();
+      const value = flags % 2 === 0 ? SHOWN : readBytes(reader);
+      if (flags < 2) return { stamp, value };
+      const comparison = COMPARISONS[(flags >> 1) - 1];
+      if (comparison === undefined) throw new DecodeError('an unknown comparison');
+      return { stamp, value, comparison };
+    });
     return { assignments, shares: this.#readShares(reader) };
   }
 

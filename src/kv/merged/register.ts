@@ -5,9 +5,14 @@ import { compareTimestamps, covers, type Dot } from '../../base/dot.js';
 import { add, amountOf, subtract, valueOfAmount, type Amount } from './amount.js';
 import { joinEntries, NONE, unseen, type HasSeen, type Sides, type Stamp } from './stamp.js';
 
+/** The option of a ZADD that only raises, or only lowers, a score. The position is its code in a stored register, less one. */
+export const COMPARISONS = ['gt', 'lt'] as const;
+export type Comparison = (typeof COMPARISONS)[number];
+
 export interface Assignment {
   readonly stamp: Stamp;
   readonly value: Uint8Array;
+  readonly comparison?: Comparison;
 }
 
 /** The running total of an origin's increments after its batch `seq`. */
@@ -72,24 +77,47 @@ function isLater(one: Assignment, other: Assignment): boolean {
     : order > 0;
 }
 
-function latestOf(assignments: readonly Assignment[]): Assignment | undefined {
-  let latest: Assignment | undefined;
-  for (const each of assignments) if (latest === undefined || isLater(each, latest)) latest = each;
-  return latest;
+function scoreOf(value: Uint8Array): number {
+  return Number(latin1Slice(value, 0, value.length));
 }
 
+/** Whether `one` overrides `other`, which has the same comparison, or also none. */
+function overrides(one: Assignment, other: Assignment): boolean {
+  return one.comparison === undefined || scoreOf(one.value) === scoreOf(other.value)
+    ? isLater(one, other)
+    : passes(one, other);
+}
+
+/** Whether an assignment with a comparison would replace the score of `other`. */
+function passes({ comparison, value }: Assignment, other: Assignment): boolean {
+  return comparison === 'gt' ? scoreOf(value) > scoreOf(other.value) : scoreOf(value) < scoreOf(other.value);
+}
+
+/** The latest plain assignment, the highest GT and the lowest LT, as far as they exist. The others have no effect. */
+function decisiveOf(assignments: readonly Assignment[]): readonly Assignment[] {
+  if (assignments.length < 2) return assignments;
+  return [undefined, ...COMPARISONS].flatMap((comparison) => {
+    let best: Assignment | undefined;
+    for (const each of assignments)
+      if (each.comparison === comparison && (best === undefined || overrides(each, best))) best = each;
+    return best ?? [];
+  });
+}
+
+/** Concurrent assignments count as if those with a comparison had run last. */
 export function shownValue({ assignments, shares }: Register): Uint8Array {
-  return sumOf(latestOf(assignments)?.value ?? null, shares);
+  let shown: Assignment | undefined;
+  for (const each of decisiveOf(assignments)) if (shown === undefined || passes(each, shown)) shown = each;
+  return sumOf(shown?.value ?? null, shares);
 }
 
 /** A register of constant size that shows what those of several generations show together. It serves only for reading. */
 export function combined(registers: readonly Register[]): Register {
   if (registers.length === 1) return registers[0] as Register;
-  const latest = latestOf(registers.flatMap(({ assignments }) => assignments));
   const [first, ...others] = registers.flatMap(({ shares }) => shares);
   const total = others.reduce((sum, each) => add(sum, subtract(each.total, each.removed.amount)), first?.total ?? 0);
   return {
-    assignments: latest === undefined ? NONE : [latest],
+    assignments: decisiveOf(registers.flatMap(({ assignments }) => assignments)),
     shares: first === undefined ? NONE : [{ ...first, total }],
   };
 }

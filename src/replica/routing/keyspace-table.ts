@@ -324,7 +324,8 @@ export class KeyspaceTable {
   #ofGroups(config: KeyspaceConfig, groups: readonly GroupRoute[]): Keyspace {
     const [first, ...others] = groups;
     assert(first !== undefined, () => `keyspace ${config.name} has a group`);
-    return others.length === 0 ? first : new PartitionedKeyspace(config, groups);
+    const isCache = (): boolean => this.#options.replica.accounts.of(config.name).evicts;
+    return others.length === 0 ? first : new PartitionedKeyspace(config, groups, { isCache });
   }
 }
 

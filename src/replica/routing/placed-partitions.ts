@@ -29,7 +29,8 @@ export class PlacedPartitions {
   constructor(options: PlacedPartitionsOptions, config: KeyspaceConfig, ids: readonly GroupId[]) {
     this.#options = options;
     this.#name(config, ids);
-    this.keyspace = new PartitionedKeyspace(config, this.routes, true);
+    const isCache = (): boolean => options.replica.accounts.of(config.name).evicts;
+    this.keyspace = new PartitionedKeyspace(config, this.routes, { arePlaced: true, isCache });
   }
 
   #name(config: KeyspaceConfig, ids: readonly GroupId[]): void {

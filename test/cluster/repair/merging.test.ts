@@ -1,12 +1,10 @@
-import { cpSync, readdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { start } from '../../fixtures/database-cluster.js';
-import { converged, leaderlessAt, untilReplies } from '../../fixtures/merging-cluster.js';
+import { converged, leaderlessAt } from '../../fixtures/merging-cluster.js';
 import { talkTo } from '../../fixtures/redis-connections.js';
 import { retryUntil } from '../../fixtures/until.js';
-import { logged } from './logged.js';
-import { RepairingCluster } from './repairing-cluster.js';
 
 t.setTimeout(300_000);
 
@@ -59,45 +57,3 @@ for (const [how, writer] of [
     ]);
   });
 }
-
-t.test('a retired disk gives back its increments once, also if a copy of it returns too', async (t) => {
-  const { cluster } = await RepairingCluster.start(t, KEYSPACES);
-  const [dir, unmounted] = [join(cluster.dataDir, 'n3'), join(cluster.folder, 'unmounted')];
-  const at = async (id: string, ...commands: string[]): Promise<string[]> =>
-    await (
-      await talkTo(t, cluster, id)
-    )(...commands);
-  const returnDisk = async (event: string): Promise<void> => {
-    await cluster.kill('n3');
-    cluster.wipe('n3');
-    cpSync(unmounted, dir, { recursive: true });
-    await cluster.start('n3');
-    await retryUntil(event, () => logged(cluster, 'n3', event).at(0));
-    await cluster.ready();
-  };
-  await at('n1', 'INCRBY likes 100', 'INCRBY reset 100', 'SADD set removed renewed');
-  await untilReplies(await talkTo(t, cluster, 'n3'), { 'SCARD set': ':2' });
-  await cluster.ask('n3', 'PUT', '/kv/states-the-dependencies?consistency=all', { value: 'v' });
-  for (const id of ['n1', 'n2']) await cluster.kill(id);
-  await at(
-    'n3',
-    'INCRBY likes 10',
-    'SET reset 10',
-    'SADD set lone',
-    'SREM set removed renewed',
-    'HINCRBY cart milk 10',
-  );
-  await cluster.kill('n3');
-  renameSync(dir, unmounted);
-  await cluster.startAll();
-  await at('n1', 'INCR likes', 'INCR reset', 'SADD set renewed', 'HINCRBY cart milk 1');
-  const replies = {
-    'MGET likes reset': '*2 111 11',
-    'SMISMEMBER set lone removed renewed': '*3 :1 :0 :1',
-    'HGET cart milk': '11',
-  };
-  await returnDisk('writes_returned');
-  await untilReplies(await talkTo(t, cluster, 'n1'), replies);
-  await returnDisk('writes_not_returned');
-  t.strictSame(await at('n3', ...Object.keys(replies)), Object.values(replies));
-});

@@ -156,52 +156,36 @@ t.test('an unmounted disk is kept beside a damaged and a lagging copy of a parti
   t.strictSame(await repairing.wrongAt(behind), []);
 });
 
-t.test('a retired disk that returns gives back the leaderless writes that only it had', async (t) => {
-  const names = ['likes', 'carts'];
+t.test('a retired disk that returns revives no deleted key, and names the groups of its unsent writes', async (t) => {
   const keyspaces = {
     default: { engine: 'raft' },
-    likes: { engine: 'lww' },
-    carts: { engine: 'causal', conflicts: 'siblings' },
+    sessions: { engine: 'lww' },
+    carts: { engine: 'causal', conflicts: 'merge' },
   };
   const { cluster } = await RepairingCluster.start(t, keyspaces);
   const [dir, unmounted] = [join(cluster.dataDir, 'n3'), join(cluster.folder, 'unmounted')];
-  const ask = async (id: string, method: string, keys: string, value?: string, level = 'one') => {
-    const answers = [];
-    for (const path of names.flatMap((name) => keys.split(' ').map((key) => `/keyspaces/${name}/kv/${key}`)))
-      answers.push(await cluster.ask(id, method, `${path}?consistency=${level}`, value && { value }));
-    return answers;
+  const ask = async (id: string, method: string, level: string, value?: string): Promise<number[]> => {
+    const statuses = [];
+    for (const path of ['sessions', 'carts'].map((name) => `/keyspaces/${name}/kv/ann?consistency=${level}`))
+      statuses.push((await cluster.ask(id, method, path, value && { value })).status);
+    return statuses;
   };
-  await ask('n3', 'PUT', 'deleted-there deleted-later concurrent', 'shared', 'all');
+  await ask('n3', 'PUT', 'all', 'shared');
   for (const id of ['n1', 'n2']) await cluster.kill(id);
-  await ask('n3', 'PUT', 'alone', 'first');
-  for (let count = 0; count < 4; count++) await ask('n3', 'PUT', 'ahead', 'raises the Lamport counter');
-  await ask('n3', 'DELETE', 'alone deleted-there concurrent');
-  await ask('n3', 'PUT', 'alone both', 'lone');
+  // These writes raise the Lamport counter beyond that of the delete.
+  for (let count = 0; count < 8; count++) t.strictSame(await ask('n3', 'PUT', 'one', 'lone'), [200, 200]);
   await cluster.kill('n3');
   renameSync(dir, unmounted);
   await cluster.startAll();
-  await ask('n1', 'PUT', 'concurrent', 'later', 'all');
-  await ask('n1', 'DELETE', 'deleted-later', undefined, 'all');
-  for (let count = 0; count < 12; count++) await ask('n1', 'PUT', 'other', 'raises the Lamport counter', 'all');
-  await ask('n1', 'PUT', 'both', 'later', 'all');
+  t.strictSame(await ask('n1', 'DELETE', 'all'), [200, 200]);
   await cluster.kill('n3');
   cluster.wipe('n3');
   renameSync(unmounted, dir);
   await cluster.start('n3');
-  await retryUntil('the returned writes', () => {
-    return logged(cluster, 'n3', 'writes_returned').length === names.length;
-  });
-  const read = async (keys: string) => await ask('n1', 'GET', keys, undefined, 'all');
-  const valuesOf = async (key: string) =>
-    (await read(key)).map(({ text }) => [...new Set(text.match(/\b(first|lone|later)\b/g))].sort().join());
-  t.strictSame(await valuesOf('alone'), ['lone', 'lone']);
-  t.strictSame(await valuesOf('concurrent'), ['', 'later'], 'a delete spares a sibling that it has not seen');
-  t.strictSame(await valuesOf('both'), ['later', 'later,lone'], 'a later write wins, or becomes a sibling');
-  t.strictSame(
-    (await read('deleted-there deleted-later')).map(({ status }) => status),
-    [404, 404, 404, 404],
-  );
-  t.strictSame(readdirSync(join(dir, 'returned')), []);
+  await retryUntil('the warnings', () => logged(cluster, 'n3', 'writes_not_returned').length === 2);
+  await retryUntil('the rebuild', () => logged(cluster, 'n3', 'data_dir_set_aside').at(0));
+  await cluster.ready();
+  t.strictSame(await ask('n1', 'GET', 'all'), [404, 404]);
 });
 
 t.test('a quorum write survives two checkpoints that do not open, although the third copy lacks it', async (t) => {

@@ -59,13 +59,6 @@ export const SAFEGUARD_MUTANTS: readonly Mutant[] = [
     edits: [edit('replica/control/placement/handover', 'return writes.pendingWrites === 0 && ', 'return ')],
   },
   {
-    name: 'returned-set-loses-expiry',
-    title: 'a SET from a returned disk is written again without its expiry',
-    rule: 'none',
-    test: 'test/unit/kv/merged/repair.test.ts',
-    edits: [edit('commands/merging/late-effects', ", latin1ToBytes('keepttl')", '')],
-  },
-  {
     name: 'move-overwrites-recreated-key',
     title: 'MOVE overwrites a key that a client has created meanwhile',
     rule: 'none',
@@ -143,12 +136,5 @@ export const SAFEGUARD_MUTANTS: readonly Mutant[] = [
     edits: [
       edit('replica/groups/leaderless/settler', 'seq === 0 || writers.has(origin) || core.isRetired(origin)', 'true'),
     ],
-  },
-  {
-    name: 'returned-type-loses-expiry',
-    title: 'a key whose type a returned disk has changed is written again without its expiry',
-    rule: 'none',
-    test: 'test/unit/kv/merged/repair.test.ts',
-    edits: [edit('commands/merging/late-effects', 'kept?.expiresAtMs', 'before?.expiresAtMs')],
   },
 ];

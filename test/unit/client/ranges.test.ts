@@ -5,6 +5,7 @@ import { createCluster } from '../../../src/host/cluster.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { CALM, untilReady } from '../../fixtures/calm.js';
 import { exactly } from '../../fixtures/patterns.js';
+import { putEach } from '../../fixtures/put-each.js';
 
 const KEYSPACES = {
   default: { engine: 'raft' },
@@ -76,7 +77,7 @@ t.test('daily commands in a cluster of three', async (t) => {
 
   await t.test('a walk that runs out of time continues at its cursor', async (t) => {
     using kv = clientOf('parts');
-    await kv.mput(Array.from({ length: 3500 }, (_, at) => [`many:${at}`, '']));
+    for (const tag of 'abcdefg') await kv.mput(Array.from({ length: 500 }, (_, at) => [`many:{${tag}}${at}`, '']));
     let deleted = 0;
     for (let cursor: unknown = ''; cursor !== null;) {
       const after = cursor === '' ? '' : `&cursor=${cursor as string}`;
@@ -146,7 +147,7 @@ t.test('daily commands in a cluster of three', async (t) => {
   await t.test('a client with a key prefix sees only its own keys', async (t) => {
     using plain = clientOf('parts');
     using kv = clientOf('parts', { keyPrefix: 'app/' });
-    await plain.mput([
+    await putEach(plain, [
       ['app', 'below'],
       ['app0', 'above'],
     ]);
@@ -154,7 +155,7 @@ t.test('daily commands in a cluster of three', async (t) => {
     await watch.ready;
     await kv.put('a', '1');
     t.matchStrict((await watch.next()).value, { changes: [{ key: /^a$/, item: { key: /^a$/ } }] });
-    await kv.mput([
+    await putEach(kv, [
       ['b', '2'],
       [Buffer.of(0xff), '3'],
     ]);

@@ -31,7 +31,7 @@ t.test('undeclared databases of a raft cluster', async (t) => {
         /^\*3 master/,
         /role:master/,
         /^:[12]$/,
-        /^\*1/,
+        /^-ERR This instance has cluster support disabled$/,
         / db=15 /,
         exactly('*2 databases 16'),
         exactly('-ERR DB index is out of range'),

@@ -7,6 +7,7 @@ import type { ReplicaNode } from '../../../src/host/node.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { CALM } from '../../fixtures/calm.js';
 import { exactly } from '../../fixtures/patterns.js';
+import { putEach } from '../../fixtures/put-each.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 import { retryUntil } from '../../fixtures/until.js';
 
@@ -63,13 +64,21 @@ for (const name of ['default', 'votes']) {
   }
   await ledBy(name, ['n1', 'n2']);
 }
-await patiently('both partitions take writes', () => clientOf(n1).mput(KEYS.map((key) => [key, ''])));
+await patiently('both partitions take writes', () =>
+  putEach(
+    clientOf(n1),
+    KEYS.map((key) => [key, '']),
+  ),
+);
 
 t.test('requests that span semisync partitions with different leaders work at every replica', async (t) => {
   for (const node of cluster.nodes) {
     const client = clientOf(node);
     const expected = KEYS.map(() => node.id);
-    await client.mput(KEYS.map((key) => [key, node.id]));
+    await putEach(
+      client,
+      KEYS.map((key) => [key, node.id]),
+    );
     t.strictSame(
       (await client.mget(KEYS)).map((item) => item?.value),
       expected,
@@ -87,7 +96,7 @@ t.test('requests that span semisync partitions with different leaders work at ev
 t.test('so they do on the Redis port of a replica that leads nothing', async (t) => {
   const redis = new Redis(Number(ports[8]), '127.0.0.1');
   t.teardown(() => redis.disconnect());
-  t.equal(await redis.mset('a', '1', 'b', '2', 'c', '3', 'd', '4'), 'OK');
+  for (const [at, key] of KEYS.entries()) t.equal(await redis.set(key, at + 1), 'OK');
   t.equal(await redis.incr('a'), 2);
   t.strictSame(await redis.mget(KEYS), ['2', '2', '3', '4']);
   t.strictSame((await redis.keys('?')).sort(), KEYS);
@@ -141,7 +150,7 @@ t.test('a transfer gives the target all partitions', async (t) => {
 
 t.test('a plan counts data that is in no checkpoint yet', async (t) => {
   const entries = Array.from({ length: 100 }, (_, at): [string, string] => [`k${at}`, `${at}`.padEnd(20, 'x')]);
-  await patiently('it is written', () => clientOf(n1, 'placed').mput(entries));
+  await patiently('it is written', () => putEach(clientOf(n1, 'placed'), entries));
   const {
     keyspaces: [plan],
   } = await clientOf(n1).rebalance({ drain: ['n3'], dryRun: true });
@@ -156,7 +165,12 @@ t.test('a keyspace that needs all its followers: warned of, named in the status,
   await patiently('n1 leads', () => client.transferLeader('n1', 'votes'));
   const created = await client.createKeyspace('all', { engine: 'semisync', writeQuorum: 2, partitions: 2 });
   t.matchStrict(created.warnings, [/writeQuorum is 2, all followers/]);
-  await patiently('it takes writes', () => clientOf(n1, 'all').mput(KEYS.map((key) => [key, ''])));
+  await patiently('it takes writes', () =>
+    putEach(
+      clientOf(n1, 'all'),
+      KEYS.map((key) => [key, '']),
+    ),
+  );
   await n3.close();
   const wayOut = /kvorum leader transfer --keyspace all --to n1 --force --write-quorum 1/;
   const [short] = await patiently('n3 is missed', async () => {
@@ -173,7 +187,12 @@ t.test('a keyspace that needs all its followers: warned of, named in the status,
     partitions: 2,
   });
   await patiently('n3 is removed', () => client.removeMember('n3'));
-  await patiently('it takes writes again', () => clientOf(n2, 'all').mput(KEYS.map((key) => [key, ''])));
+  await patiently('it takes writes again', () =>
+    putEach(
+      clientOf(n2, 'all'),
+      KEYS.map((key) => [key, '']),
+    ),
+  );
   t.strictSame(
     (await client.status()).replicas.map(({ id }) => id),
     ['n1', 'n2'],

@@ -75,7 +75,8 @@ t.test(
       const redis = new Redis(Number(node.endpoints.redis?.split(':')[1]));
       t.teardown(() => redis.disconnect());
       const pairs = KEYS.map((key) => [key, `${key} of ${node.id}`] as const);
-      await until('a write', async () => (await redis.mset(new Map(pairs)).catch(() => null)) === 'OK');
+      for (const [key, value] of pairs)
+        await until('a write', async () => (await redis.set(key, value).catch(() => null)) === 'OK');
       t.strictSame(await redis.mget(KEYS), pairs.map(([, value]) => value)); // prettier-ignore
       for (const key of KEYS) t.equal(await redis.set(key, node.id), 'OK');
       for (const key of KEYS) t.equal(await redis.get(key), node.id);

@@ -4,6 +4,7 @@ import { loadTopology } from '../../../src/config/load.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { exactly } from '../../fixtures/patterns.js';
+import { putEach } from '../../fixtures/put-each.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 
 const KEYS = Array.from({ length: 40 }, (_, at) => `k${at}`);
@@ -53,7 +54,10 @@ function all(value: string, keys = KEYS): string[] {
 }
 
 function putAll(client: KvorumClient, value: string, keys = KEYS): Promise<unknown> {
-  return client.mput(keys.map((key) => [key, value] as const));
+  return putEach(
+    client,
+    keys.map((key) => [key, value] as const),
+  );
 }
 
 for (const engine of ['raft', 'semisync']) {
@@ -156,7 +160,9 @@ t.test('a keyspace that is created again refuses the positions of its predecesso
   const { cursor } = await kv.scan({ limit: 1 });
   await admin.dropKeyspace('again');
   const next = await created('again');
-  for (const value of ['a', 'b', 'new']) await putAll(next, value);
+  // A cache takes a batch for all partitions, and so gives each the revisions 1 to 3.
+  await admin.setBound('again', { maxBytes: 1_000_000, eviction: 'allkeys-lru' });
+  for (const value of ['a', 'b', 'new']) await next.mput(KEYS.map((key) => [key, value] as const));
   await t.rejects(watch.next(), { code: exactly('unknown_keyspace') });
   const lost = { code: exactly('causal_history_lost'), message: /dropped and created again/ };
   await t.rejects(next.watch({ prefix: '', after: watch.id ?? '' }).ready, lost);

@@ -67,7 +67,7 @@ t.test(
       t.strictSame(others, [byNodes, byNodes]);
       t.matchStrict(await client.info(), /redis_mode:standalone[^]*role:master[^]*cluster_enabled:0/);
       await client.select(1);
-      await retryUntil('a write', async () => (await client.mset(KEYS.flatMap((key) => [key, 'v']))) === 'OK');
+      for (const key of KEYS) await retryUntil('a write', () => client.set(key, 'v'));
       t.strictSame([await client.keys('*'), await client.dbsize()], [KEYS, KEYS.length]);
     }
   },

@@ -10,6 +10,7 @@ import { silentLogger } from '../../../src/base/logger.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { CALM, untilReady } from '../../fixtures/calm.js';
 import { exactly } from '../../fixtures/patterns.js';
+import { putEach } from '../../fixtures/put-each.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 import { THREAD_CLOCK } from '../../fixtures/thread-clock.js';
 import { retryUntil, until } from '../../fixtures/until.js';
@@ -55,7 +56,7 @@ t.test('keyspaces of every engine are created, used on all replicas, and are the
   }
   await clientOf(third, 'default').createKeyspace('wide', { partitions: 4 });
   await untilReady(cluster.nodes);
-  await clientOf(third, 'wide').mput([['a', '1'], ['b', '2'], ['c', '3']]); // prettier-ignore
+  await putEach(clientOf(third, 'wide'), [['a', '1'], ['b', '2'], ['c', '3']]); // prettier-ignore
   await t.rejects(clientOf(second, 'default').createKeyspace('wide'), { code: exactly('keyspace_exists') });
   await t.rejects(clientOf(second, 'default').createKeyspace('bad', { engine: 'raft', writes: 'one' }), {
     code: exactly('bad_request'),

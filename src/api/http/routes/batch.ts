@@ -116,7 +116,8 @@ export const BATCH_ROUTES: readonly RouteSpec[] = [
     tag: 'kv',
     operation: 'mput',
     summary: 'Set many keys at once',
-    description: 'One atomic batch with one revision; one for each partition where the keys are in several.',
+    description:
+      'One atomic batch with one revision. Keys in several partitions get `crosses_partitions`, except in a cache or a merging keyspace, which write one batch per partition.',
     perKeyspace: true,
     needsCalls: IS_ATOMIC,
     fields: { shared: WRITE, entries: ENTRIES, session: SESSION },

@@ -35,11 +35,9 @@ import { onlyCopiesObstacle, onlyCopiesOf, type OnlyCopy } from './only-copies.j
 import { RebuildRoom } from './rebuild-room.js';
 import { Rebuilds, type RequestFields } from './rebuilds.js';
 import { Replacer } from './replacer.js';
-import { ReturnedWrites } from './returned-writes.js';
 import { SalvagedBatches } from './salvaged-batches.js';
+import { warnOfUnsentWrites } from './unsent-writes.js';
 import { isDamage } from '../../damage-errors.js';
-import { plainRuleOf } from '../../../config/conflicts.js';
-import { assertDefined } from '../../../base/assert.js';
 
 /** The interval at which set-aside files give way to a disk that fills up. */
 const PRUNE_MS = 2000;
@@ -101,7 +99,6 @@ export class Repair {
   readonly #donor: Donor;
   readonly #room: RebuildRoom;
   readonly #salvaged: SalvagedBatches;
-  readonly #returned: ReturnedWrites;
   readonly #loneWrites: LoneWrites;
   /** The arguments with which each member was created. */
   readonly #created = new WeakMap<AnyMember, { readonly config: KeyspaceConfig; readonly start: MemberStart }>();
@@ -145,7 +142,7 @@ export class Repair {
       onAdmitting: () => host.level().raiseTo(REPAIR_LEVEL),
       onAdmitted: () => this.#onAdmitted(),
       onAdopted: (replaced) => this.#onAdopted(replaced),
-      onRetiring: () => topology.repair.auto && this.#returned.keep(),
+      onRetiring: () => warnOfUnsentWrites(self, members.values(), logger),
       onRetired: () => this.#onRetired(),
     });
     this.#salvaged = new SalvagedBatches(storage, logger);
@@ -176,29 +173,7 @@ export class Repair {
     });
     this.#room = this.#createRoom(prng);
     this.#loneWrites = this.#createLoneWrites(prng);
-    this.#returned = this.#createReturned();
     this.comparison = this.#createComparison(prng);
-  }
-
-  #createReturned(): ReturnedWrites {
-    const { logger, self, storage } = this.#options;
-    return new ReturnedWrites({
-      self,
-      logger,
-      storage,
-      members: this.#host.members,
-      isSettled: (group, keyspace) => {
-        const system = this.#host.system();
-        if (!this.isReplacement || system?.isFollowed !== true) return false;
-        if (!this.isSound(group) || this.isRebuilding(SYSTEM_GROUP)) return false;
-        return !system.records.some(({ config, splitting }) => config.name === keyspace && splitting !== undefined);
-      },
-      system: () => assertDefined(this.#host.system(), 'a settled group has a system group').member,
-      keepsSiblings: (member) => {
-        const config = this.#created.get(member)?.config;
-        return config !== undefined && 'conflicts' in config && plainRuleOf(config) === 'siblings' && !member.merges;
-      },
-    });
   }
 
   /** A member rejoins with the log that was recovered at the start, so one that has already followed a leader needs a restart. */
@@ -636,7 +611,7 @@ export class Repair {
 
   /** Whether the replica must keep ticking although its groups are quiescent. */
   get isBusy(): boolean {
-    if (this.awaitsPeers || this.#returned.isBusy) return true;
+    if (this.awaitsPeers) return true;
     return this.#rebuilds.pending.length > 0 || (this.isOn && this.#damaged.all.length > 0) || this.#replacer.isBusy;
   }
 
@@ -647,7 +622,6 @@ export class Repair {
     this.#rebuilds.check();
     this.#room.check(this.#rebuilds.pending, nowMs);
     this.#checkNewDirectory();
-    this.#returned.check();
     this.#damaged.check(nowMs);
     this.comparison.tick(nowMs);
     this.#prune(nowMs);

@@ -18,10 +18,6 @@ export class SalvagedBatches {
     this.#logger = logger;
   }
 
-  groups(): readonly GroupId[] {
-    return this.#attempt(null, () => this.#storage.salvage?.groups()) ?? [];
-  }
-
   /** The stored batches of the group, by ascending position. */
   stored(group: GroupId): readonly OriginBatch[] {
     return ordered(this.#attempt(group, () => this.#storage.salvage?.read(group)) ?? []);
@@ -46,7 +42,7 @@ export class SalvagedBatches {
     this.#attempt(group, () => this.#storage.salvage?.write(group, []));
   }
 
-  #attempt<T>(group: GroupId | null, action: () => T): T | undefined {
+  #attempt<T>(group: GroupId, action: () => T): T | undefined {
     try {
       return action();
     } catch (error) {

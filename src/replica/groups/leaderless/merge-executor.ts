@@ -11,7 +11,7 @@ import { RecordingTransaction } from '../../../commands/merging/transaction.js';
 import { sizeOfReply } from '../../../commands/reply-limit.js';
 import { EVENT } from '../../../commands/values.js';
 import { encodeNextId, NEXT_ID_KEY } from '../../../kv/collections/elements.js';
-import { FORMAT_LEVEL, GENERATIONS_LEVEL } from '../../../kv/feature-level.js';
+import { COMPARISONS_LEVEL, FORMAT_LEVEL, GENERATIONS_LEVEL } from '../../../kv/feature-level.js';
 import type { EffectWriter, Settled } from '../../../kv/merged/effects.js';
 import type { GroupReader } from '../../../kv/merged/reader.js';
 import type { MergedState } from '../../../kv/merged/state.js';
@@ -96,7 +96,8 @@ export class MergeExecutor {
     const reader = options.reader();
     const state = options.state();
     const hasGenerations = state.hasGenerations || options.level() >= GENERATIONS_LEVEL;
-    const recorder = new EffectRecorder(state, reader, options.origin(), hasGenerations, options.closedTo);
+    const formats = { hasGenerations, hasComparisons: options.level() >= COMPARISONS_LEVEL };
+    const recorder = new EffectRecorder(state, reader, options.origin(), formats, options.closedTo);
     writer.begin(options.origin(), hasGenerations);
     this.nowMs = reader.nowMs;
     this.#options = options;

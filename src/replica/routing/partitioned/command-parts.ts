@@ -59,3 +59,8 @@ export function maySplit(command: Command, onProgress?: () => void): boolean {
     (operation) => (operation.op === 'put' || operation.op === 'delete') && operation.condition === undefined,
   );
 }
+
+/** Whether a command sets keys. Split among logs, two concurrent ones could each win some of the keys for good. */
+export function hasPuts({ operations }: Command): boolean {
+  return operations.some(({ op }) => op === 'put');
+}

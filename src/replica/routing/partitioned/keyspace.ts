@@ -19,7 +19,7 @@ import type {
   WriteOptions,
   WriteWaiter,
 } from '../../router.js';
-import { maySplit, partsOfTransaction, splitCommand, type CommandPart } from './command-parts.js';
+import { hasPuts, maySplit, partsOfTransaction, splitCommand, type CommandPart } from './command-parts.js';
 import { GatheredRead, type ReadablePartition } from './gathered-read.js';
 import { GatheredWrite } from './gathered-write.js';
 import { shareOf } from './merged-reader.js';
@@ -37,14 +37,22 @@ export class PartitionedKeyspace implements Keyspace {
   readonly admin = null;
   defaultConsistency: Consistency;
   readonly #groups: readonly PartitionKeyspace[];
+  readonly #isCache: () => boolean;
   readonly #partitionOf: (key: KeyString) => number;
 
-  /** `groups` is indexed by partition; its owner replaces the elements when a placed keyspace is split. */
+  /**
+   * `groups` is indexed by partition; its owner replaces the elements when a placed keyspace is split.
+   * `isCache` tells whether the keyspace evicts keys: its clients expect no atomic batches.
+   */
   constructor(
     { hashSeed, name }: Pick<KeyspaceConfig, 'name' | 'hashSeed'>,
     groups: readonly PartitionKeyspace[],
-    arePlaced = false,
+    {
+      arePlaced = false,
+      isCache = () => false,
+    }: { readonly arePlaced?: boolean; readonly isCache?: () => boolean } = {},
   ) {
+    this.#isCache = isCache;
     this.name = name;
     this.#groups = groups;
     this.#partitionOf = (key) => partitionOf(key, groups.length, hashSeed);
@@ -109,7 +117,7 @@ export class PartitionedKeyspace implements Keyspace {
     const whole = !runsCalls(this) && command.operations.some(({ op }) => op !== 'delete');
     if (parts.length === 1 || whole) {
       this.#submitTo(first.partition, command, waiter, token, options);
-    } else if (!maySplit(command, options?.onProgress)) {
+    } else if (!maySplit(command, options?.onProgress) || (this.can.order && hasPuts(command) && !this.#isCache())) {
       waiter.onError(token, new KvorumError('crosses_partitions', this.#crossing(parts.length)));
     } else if (this.can.order && namesReplicas(level) && this.#leadersOf(parts) > 1) {
       const detail = `The keys are in partitions with different leaders, and only the leader knows when level ${level} is reached`;
@@ -149,7 +157,7 @@ export class PartitionedKeyspace implements Keyspace {
 
   #crossing(partitions: number): string {
     return (
-      `The keys are in ${partitions} partitions of keyspace ${this.name}, but a command that depends on the value of a key must stay in one. ` +
+      `The keys are in ${partitions} partitions of keyspace ${this.name}, but this command is atomic only within one. ` +
       'Keys with the same {tag} in their names are in the same partition'
     );
   }

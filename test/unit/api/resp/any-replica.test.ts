@@ -32,7 +32,7 @@ const BLIND = [
 const CALLS = [
   ...BLIND,
   ['SET k 0', 'INCR k'],
-  ['SET k 0', 'MSET a 1 b 1 k 1'],
+  ['SET k 0', 'MSET {k}a 1 {k}b 1 k 1'],
   ['DEL k', 'HSET k f v'],
   ['SET k 0', 'MULTI; SET k 1; EXEC'],
   ['SET k 0', "EVAL redis.call('SET','k',1) 1 {k}declared"],

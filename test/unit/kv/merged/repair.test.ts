@@ -1,16 +1,13 @@
 import t from 'tap';
 import { assertDefined } from '../../../../src/base/assert.js';
 import { replicaOf } from '../../../../src/base/brand.js';
-import { covers } from '../../../../src/base/dot.js';
 import { createPrng } from '../../../../src/base/prng.js';
-import { compensatingCommands, lateKeysOf } from '../../../../src/commands/merging/late-effects.js';
 import { LEAVES } from '../../../../src/kv/dotted/leaf-sums.js';
-import { FORMAT_LEVEL } from '../../../../src/kv/feature-level.js';
 import { EffectWriter } from '../../../../src/kv/merged/effects.js';
 import { PAGE_BYTES } from '../../../../src/kv/page-digest.js';
 import { judgeVersions } from '../../../../src/replica/control/repair/verdicts.js';
 import { effort } from '../../../fixtures/effort.js';
-import { Group, type Member } from './members.js';
+import { Group } from './members.js';
 import { commandsOf } from './random-commands.js';
 
 const SEEDS = Array.from({ length: effort(30, 400) }, (_, at) => at + 1);
@@ -85,48 +82,4 @@ t.test('a scrub repairs the keys of a write that one member has missed, and only
   t.equal(b.kv.mergeItems(a.kv.itemsOfLeaves(ALL_LEAVES)), 4);
   b.restart();
   t.strictSame([b.kv.digest(), b.kv.root(), b.read('get count')], [a.kv.digest(), a.kv.root(), '2']);
-});
-
-/** The visible values of the keys. Sums of fractions are rounded, as they were made in other steps. */
-function shownAt(member: Member): string {
-  const reads: Record<string, string> = { hash: 'hgetall K', set: 'smembers K', zset: 'zmscore K x y z' };
-  const shown = ['j', 'k'].map((key) => {
-    const value = member.read((reads[member.read(`type ${key}`)] ?? 'get K').replace('K', key));
-    return `${value.startsWith('HYLL') ? member.read(`pfcount ${key}`) : value} ${member.read(`pexpiretime ${key}`)}`;
-  });
-  return shown.join().replaceAll(/\d+\.\d+/g, (number) => String(Number(Number(number).toFixed(6))));
-}
-
-t.test('the writes of a returned disk change the keys as their batches would have', async (t) => {
-  const wrong = SEEDS.flatMap((seed) => {
-    const [prng, group] = [createPrng(seed), new Group()];
-    const { batch, pick } = commandsOf(prng);
-    const [survivor, lost, witness] = group.members;
-    for (let step = 0; step < 4; step++) pick(group.members).run(...batch());
-    group.heal();
-    for (let step = 0; step < 5; step++) pick([survivor, lost]).run(...batch());
-    group.nowMs += prng.between(0, 500);
-    witness.receive();
-    for (const late of lateKeysOf(group.batches.filter((each) => !covers(survivor.kv.vector, each)))) {
-      const list = compensatingCommands(survivor.kv.merged, survivor.reader, late);
-      survivor.run({ operations: [], calls: { list, keyBytes: 9, valueBytes: 99_999, level: FORMAT_LEVEL } });
-    }
-    return shownAt(survivor) === shownAt(witness)
-      ? []
-      : `${seed}: ${shownAt(survivor)} | ${shownAt(witness)}`.replaceAll(/l{9,}/g, 'L');
-  });
-  t.strictSame(wrong, []);
-});
-
-t.test('a returned write that changes the type of a key restores an unchanged expiry', async (t) => {
-  const group = new Group();
-  const [survivor, lost] = group.members;
-  const atMs = group.nowMs + 60_000;
-  survivor.run('sadd k m', `pexpireat k ${atMs}`);
-  group.heal();
-  lost.run(`set k v pxat ${atMs}`);
-  const late = assertDefined(lateKeysOf(group.batches.slice(-1))[0], 'written');
-  const list = compensatingCommands(survivor.kv.merged, survivor.reader, late);
-  survivor.run({ operations: [], calls: { list, keyBytes: 9, valueBytes: 99, level: FORMAT_LEVEL } });
-  t.strictSame([survivor.read('get k'), survivor.read('pexpiretime k')], ['v', String(atMs)]);
 });

@@ -1,6 +1,6 @@
 /** The outcome of concurrent commands, and the size of what they leave. */
 import t from 'tap';
-import { FORMAT_LEVEL, MERGE_LEVEL } from '../../../../src/kv/feature-level.js';
+import { COMPARISONS_LEVEL, FORMAT_LEVEL, MERGE_LEVEL } from '../../../../src/kv/feature-level.js';
 import { Group, Member } from './members.js';
 
 /** What all have seen, what `a` and then `b` run without seeing each other, a read, and its reply. `b` wins ties. */
@@ -20,7 +20,7 @@ const TIMELINES = [
   ['sadd k x y', 'sadd k x', 'srem k x y', 'smembers k', 'x'],
   ['sadd k x y', 'srem k x', 'srem k y', 'exists k', '0'],
   ['zadd k 1 m', 'zadd k 5 m', 'zadd k 3 m', 'zscore k m', '3'],
-  ['zadd k 1 m 2 n', 'zincrby k 0.75 m', 'zadd k xx incr 0.75 m', 'zrange k 0 -1', 'n m'],
+  ['zadd k 1 m 2 n', 'zincrby k 0.75 m', 'zadd k ch incr 0.75 m', 'zrange k 0 -1', 'n m'],
   ['zincrby k 9 m', 'zincrby k 2 m', 'rename k j', 'zscore k m', '2'],
   ['get k', 'pfadd k x y', 'pfadd k y z', 'pfcount k', '3'],
   ['pfadd k w', 'pfadd k x; expire k 9; pfadd k y', 'pfadd k z', 'pfcount k', '4'],
@@ -37,9 +37,33 @@ const WAYS = ['batches', 'full syncs'].flatMap((way) =>
   [MERGE_LEVEL, FORMAT_LEVEL].map((level) => [way, level] as const),
 );
 
-for (const [before, atA, atB, read, expected] of TIMELINES) {
+/** `get k` lets both members create the key, and so a generation each. */
+const COMPARING = ['zadd k 5 m', 'get k'].flatMap((before) =>
+  [
+    ['zadd k gt 900 m', 'zadd k gt 10 m', '900'],
+    ['zadd k lt 1 m', 'zadd k lt ch 3 m', '1'],
+    ['zadd k gt 900 m', 'zadd k 10 m', '900'],
+    ['zadd k gt 10 m', 'zadd k 900 m', '900'],
+    ['zadd k gt 900 m; zadd k 7 m', 'zadd k gt 6 m', '7'],
+    ['zadd k gt 900 m; zincrby k 1 m', 'zadd k gt 10 m', '901'],
+  ].flatMap(([one = '', other = '', expected]) => [
+    [before, one, other, 'zscore k m', expected] as const,
+    [before, other, one, 'zscore k m', expected] as const,
+  ]),
+);
+
+t.test('a condition that cannot merge is refused, and so is a comparison while members may not know it', async (t) => {
+  const [member] = new Group().members;
+  for (const line of ['zadd k nx 1 m', 'zadd k gt xx 1 m', 'zadd k incr nx 1 m', 'geoadd k xx 1 1 m', 'pexpire k 9 lt'])
+    t.throws(() => member.run(line), /with (NX|XX|LT) needs one order/, line);
+  t.throws(() => new Group(COMPARISONS_LEVEL - 1).members[0].run('zadd k gt 1 m'), /from feature level 9/);
+});
+
+for (const timeline of [...TIMELINES, ...COMPARING]) {
+  const [before, atA, atB, read, expected] = timeline;
+  const levelMin = COMPARING.some((each) => each === timeline) ? COMPARISONS_LEVEL : 0;
   t.test(`after ${before}: ${atA} beside ${atB}`, async (t) => {
-    for (const [way, level] of WAYS) {
+    for (const [way, level] of WAYS.filter(([, each]) => each >= levelMin)) {
       const group = new Group(level);
       const [a, b] = group.members;
       a.run(before);

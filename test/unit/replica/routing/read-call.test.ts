@@ -160,7 +160,8 @@ t.test('four replicas give the same replies to scripts, whichever partitions the
   for (const { endpoints, id } of cluster.nodes) {
     const client = await RawClient.open(Number(endpoints.redis?.split(':')[1]));
     t.teardown(() => client.close());
-    t.equal(await client.ask('MSET', '{a}1', '{a}2', '{a}2', id, '{b}2', '!'), '+OK\r\n');
+    t.equal(await client.ask('MSET', '{a}1', '{a}2', '{a}2', id), '+OK\r\n');
+    t.equal(await client.ask('SET', '{b}2', '!'), '+OK\r\n');
     t.equal(await client.ask('EVAL_RO', FOLLOW, '1', '{a}1'), `$2\r\n${id}\r\n`);
     t.equal(await client.ask('EVAL_RO', both, '2', '{a}1', '{b}1'), `$3\r\n${id}!\r\n`, 'keys of two partitions');
     const large = `return 7 -- ${'x'.repeat(40_000)}`;

@@ -41,7 +41,10 @@ const RULES: Readonly<Record<string, Rule>> = {
   zincrby: (view, key, [amount = '', member = '']) => increment(view, key, ['zset', member], amount),
   hset: (view, key, [field = '', value = '']) => assign(view, key, 'hash', field, value),
   sadd: (view, key, members) => members.forEach((member) => assign(view, key, 'set', member, '')),
-  zadd: (view, key, [score = '', member = '']) => assign(view, key, 'zset', member, score),
+  zadd: (view, key, [first = '', ...rest]) =>
+    first === 'gt' || first === 'lt'
+      ? assignIf(view, key, first, rest)
+      : assign(view, key, 'zset', rest[0] ?? '', first),
   hdel: (view, key, fields) => remove(view, key, 'hash', fields),
   srem: (view, key, members) => remove(view, key, 'set', members),
   zrem: (view, key, members) => remove(view, key, 'zset', members),
@@ -129,6 +132,14 @@ function increment(
 ): void {
   if (!admits(view, key, type) || !accepts(numberIn(view.key(key).value?.elements.get(element) ?? '0'))) return;
   view.key(key).write({ kind: 'increment', type, element, amount: Number(amount) });
+}
+
+function assignIf(view: View, key: string, comparison: 'gt' | 'lt', [value = '', element = '']: Words): void {
+  const shown = view.key(key).value?.elements.get(element);
+  const passes =
+    shown === undefined || (comparison === 'gt' ? Number(value) > Number(shown) : Number(value) < Number(shown));
+  if (admits(view, key, 'zset') && passes)
+    view.key(key).write({ kind: 'assign', type: 'zset', element, value, comparison });
 }
 
 function assign(view: View, key: string, type: Type, element: string, value: string): void {

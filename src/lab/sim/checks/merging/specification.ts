@@ -80,12 +80,24 @@ function elementsOf(data: readonly Datum[]): ReadonlyMap<string, string> {
   const writes = only(data, 'set', 'assign', 'increment');
   for (const element of new Set(writes.map(elementOf))) {
     const own = writes.filter((each) => elementOf(each) === element);
-    const assigned = latest(only(own, 'set', 'assign'))?.change.value ?? '0';
+    const assigned = assignedBy(own) ?? '0';
     const sum = only(own, 'increment').reduce((total, { change }) => total + change.amount, 0);
     const base = numberIn(assigned);
     elements.set(element, base === null ? assigned : String(base + sum));
   }
   return elements;
+}
+
+/** The latest plain assignment, raised by each ZADD GT, and then lowered by each ZADD LT. */
+function assignedBy(writes: readonly Datum[]): string | undefined {
+  const compared = only(writes, 'assign').filter(({ change }) => change.comparison !== undefined);
+  const plain = latest(only(writes, 'set', 'assign').filter((each) => !compared.some((other) => other === each)))
+    ?.change.value;
+  if (compared.length === 0) return plain ?? undefined;
+  const scores = (comparison: string): number[] =>
+    compared.filter(({ change }) => change.comparison === comparison).map(({ change }) => Number(change.value));
+  const raised = [...(plain === undefined ? [] : [Number(plain)]), ...scores('gt')];
+  return String(Math.min(...(raised.length === 0 ? [] : [Math.max(...raised)]), ...scores('lt')));
 }
 
 function elementOf({ change }: Datum): string {

@@ -106,6 +106,7 @@ export class MergingRequests {
           ['zincrby', key, amount, element],
           ['zincrby', key, amount, 'a'],
           ['zadd', key, String(this.#prng.between(1, 3)), element],
+          ['zadd', key, pick(this.#prng, ['gt', 'gt', 'lt']), String(this.#prng.between(1, 9)), element],
         ];
       default:
         return unreachable(type);

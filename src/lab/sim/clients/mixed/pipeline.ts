@@ -6,7 +6,7 @@ import { pick } from '../../plan/random.js';
 import { Violation } from '../../world/types.js';
 import { partsOf, type Words } from '../collection-calls.js';
 import { TAGS, type ClientParts, type MixedClient } from './client.js';
-import { isUnknown, reconnecting, shown, type RedisConnection } from './redis.js';
+import { isRefusedBatch, isUnknown, reconnecting, shown, type RedisConnection } from './redis.js';
 
 const ANY_ENGINE = ['set', 'set', 'set', 'del', 'get', 'get', 'get', 'mget', 'scan', 'echo'] as const;
 const WITH_LEADER = [...ANY_ENGINE, 'append', 'append', 'mset'] as const;
@@ -81,7 +81,7 @@ export function pipelineClient(parts: ClientParts): MixedClient {
       if (isUnknown(reply)) for (const key of writes) check.set(key, undefined);
       else if (!isError(reply)) onReply(reply);
     }
-    if (replies.some(isError)) return false;
+    if (replies.some((reply, at) => isError(reply) && !isRefusedBatch(steps[at]?.words ?? [], reply))) return false;
     cluster.statistics.mixed.pipelines++;
     return true;
   };

@@ -121,11 +121,12 @@ export class RedisConnection {
     const { cluster, connection } = this.#parts;
     const calledMs = cluster.nowMs;
     const replies = await this.exchange(commands, timeoutMs);
-    this.error = replies.find(isError)?.error ?? null;
+    this.error = replies.filter((reply, at) => !isRefusedBatch(commands[at] ?? [], reply)).find(isError)?.error ?? null;
     for (const [at, reply] of replies.entries()) {
       const outcome = isError(reply) ? (isUnknown(reply) ? 'unknown' : 'failed') : 'ok';
       cluster.statistics.clients[outcome]++;
       if (!isError(reply) || outcome === 'unknown' || REFUSAL.test(reply.error)) continue;
+      if (isRefusedBatch(commands[at] ?? [], reply)) continue;
       if (LACKS_COMMAND.test(reply.error) && cluster.mayBeOldAt(calledMs)) continue;
       const needsMerge = commands[at]?.[0] === 'incrby' && reply.error.startsWith('ERR unsupported_by_engine ');
       if (needsMerge && cluster.mayAwaitMergeAt(calledMs)) continue;
@@ -241,4 +242,10 @@ export function reconnecting(parts: ClientParts, keyspace?: string) {
     last = null;
     return (last = await RedisConnection.open(parts, leader ?? pick(prng, cluster.replicas), keyspace));
   };
+}
+
+/** Whether an MSET was refused for keys that may be in different partitions. */
+export function isRefusedBatch([name, ...pairs]: Words, reply: Reply): boolean {
+  if (name !== 'mset' || !isError(reply) || !reply.error.startsWith('CROSSSLOT ')) return false;
+  return new Set(pairs.filter((_, at) => at % 2 === 0).map((key) => key.slice(0, key.indexOf('}')))).size > 1;
 }

@@ -92,7 +92,7 @@ t.test('consistencies that the engine has not are refused with those that it has
   for (const [asked, nearest] of [
     ['linearizable', 'strong'],
     ['stale', 'follower'],
-    ['lease', 'leader'],
+    ['lease', 'strong'],
     ['bounded', 'bounded:500'],
   ]) {
     const { json, status } = await ask('GET', `${KV}/a?consistency=${asked}`);

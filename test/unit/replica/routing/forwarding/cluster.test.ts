@@ -80,7 +80,7 @@ async function compare(t: Test, { cluster, url }: Started, split: string, whole:
       async (on: KvorumClient) => (await on.mget(keys)).map((found) => found?.value),
       async (on: KvorumClient) => listed(on, at % 2 === 0 ? 'k' : 'k1'),
     ];
-    if (split === 'default') acts.push(async (on) => (await on.mput(keys.map((each) => [each, `m${at}`]))).results);
+    if (split === 'default') acts.push(async (on) => (await on.mdelete(keys.slice(1).concat('absent'))).results);
     const act = acts[at % acts.length];
     t.strictSame(await act?.(several), await act?.(one), `step ${at}`);
   }
@@ -114,7 +114,7 @@ t.test('a replica without partitions', async (t) => {
     t.equal(await ask('INCRBY a 9007199254740993'), ':9007199254740994\r\n');
     t.equal(await ask('APPEND b xyz'), ':3\r\n');
     t.equal(await ask('GETSET b new'), '$3\r\nxyz\r\n');
-    t.equal(await ask('MSET c 1 d 2 e 3'), '+OK\r\n');
+    t.equal(await ask('MSET {c}1 1 {c}2 2 {c}3 3'), '+OK\r\n');
     t.equal(await ask('MGET a nothing b'), '*3\r\n$16\r\n9007199254740994\r\n$-1\r\n$3\r\nnew\r\n');
     t.equal(await ask('DBSIZE'), ':5\r\n');
     t.equal(await ask('KEYS [a-c]'), '*3\r\n$1\r\na\r\n$1\r\nb\r\n$1\r\nc\r\n');

@@ -49,7 +49,8 @@ t.test('eight partitions answer as one does', async (t) => {
       async (on: KvorumClient) => (await on.put(first, `v${at}`)).result,
       async (on: KvorumClient) => (await on.get(first))?.value,
       async (on: KvorumClient) => on.delete(first).then((done) => done?.result ?? null),
-      async (on: KvorumClient) => (await on.mput(keys.map((name) => [name, `m${at}`]))).results,
+      async (on: KvorumClient) =>
+        (await Promise.all(keys.map((name) => on.put(name, `m${at}`)))).map(({ result }) => result),
       async (on: KvorumClient) => (await on.mget(keys)).map((found) => found?.value),
       async (on: KvorumClient) => (await on.mdelete(keys.slice(1).concat('absent'))).results,
       async (on: KvorumClient) => listed(on, at % 2 === 0 ? 'k' : 'k1'),
@@ -62,12 +63,17 @@ t.test('eight partitions answer as one does', async (t) => {
 t.test('what spans partitions says that it is not atomic, and what cannot be split is refused', async (t) => {
   const { client, cluster, redis } = await start();
   t.teardown(() => cluster.close());
-  const apart = await client('default').mput([['a', '1'], ['b', '2'], ['c', '3']]); // prettier-ignore
-  t.hasStrict(apart, { atomic: false, results: ['created', 'created', 'created'] });
+  const apart = [['a', '1'], ['b', '2'], ['c', '3']] as const; // prettier-ignore
+  await t.rejects(client('default').mput(apart), { code: /^crosses_partitions$/ });
+  t.strictSame(await client('default').mget(['a', 'b', 'c']), [null, null, null]);
+  await client('default').setBound('default', { maxBytes: 1_000_000, eviction: 'allkeys-lru' });
+  t.hasStrict(await client('default').mput(apart), { atomic: false, results: ['created', 'created', 'created'] });
+  await client('default').setBound('default', { eviction: 'noeviction' });
   const together = await client('default').mput([['{u}a', '1'], ['{u}b', '2']]); // prettier-ignore
   t.equal(together.atomic, undefined);
   const connection = await RawClient.open(redis);
   t.teardown(() => connection.socket.destroy());
+  t.matchStrict(await connection.ask('MSET', 'x', '1', 'y', '2', 'z', '3'), /^-CROSSSLOT .*\{tag\}/);
   connection.send('MSETNX x 1 y 2 z 3\r\nMSETNX {u}x 1 {u}y 2\r\nINCR n\r\nGET n\r\nDEL a b c nothing\r\nDBSIZE\r\n');
   t.matchStrict(await connection.reply(), /^-CROSSSLOT .*\{tag\}/);
   for (const reply of [':1\r\n', ':1\r\n', '$1\r\n1\r\n', ':3\r\n', ':5\r\n']) t.equal(await connection.reply(), reply);

@@ -14,7 +14,7 @@ t.test('a batch at a level that only leaders can report is refused whole where t
     return group;
   });
   const keyspace = new PartitionedKeyspace({ name: 'default' }, groups);
-  const operations = ['a', 'b', 'c', 'd'].map((key) => ({ op: 'put', key, value: new Uint8Array(1) }) as const);
+  const operations = ['a', 'b', 'c', 'd'].map((key) => ({ op: 'delete', key }) as const);
   const submit = (level: Level): Promise<string> =>
     new Promise((resolve) => {
       const onError = (_token: number, { code }: KvorumError): void => resolve(code);
