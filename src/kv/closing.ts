@@ -15,3 +15,8 @@ export function closingLevel(attempt: number, stage: 0 | Closing): number {
 export function stageOf(level: number): 0 | Closing {
   return (level % STAGES) as 0 | Closing;
 }
+
+/** The level that reopens a group which is closed at `level`. */
+export function reopenedLevel(level: number): number {
+  return closingLevel(Math.ceil(level / STAGES), 0);
+}

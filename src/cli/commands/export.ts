@@ -3,6 +3,7 @@ import { once } from 'node:events';
 import { statSync } from 'node:fs';
 import { Option, type Command } from 'commander';
 import { systemClock } from '../../base/clock.js';
+import { partitionOf } from '../../base/hash-slot.js';
 import { KvorumError } from '../../base/errors/error.js';
 import { assertDefined } from '../../base/assert.js';
 import { beginsKey, type BackupItem } from '../../backup/items.js';
@@ -12,6 +13,11 @@ import { chunksOf } from '../../kv/collections/chunk-copy.js';
 import type { Item, KeyString, KvReader } from '../../kv/types.js';
 import { StoppedDirectory, type StoppedGroup } from '../../replica/control/offline/directory.js';
 import { itemsOf, recordsIn, stateOf, wasDeleted } from '../../replica/control/offline/state.js';
+import {
+  absentPartitions,
+  isUnfetchedChild,
+  type AbsentPartition,
+} from '../../replica/control/offline/survivor-groups.js';
 import { SYSTEM_GROUP } from '../../replica/control/metadata/records.js';
 import { visible } from '../output/visible.js';
 import { atOption, isArchive, refuseTime, withSources } from '../transfer/archive/archived-backup.js';
@@ -141,10 +147,19 @@ async function exportAll(dir: string, flags: ExportFlags): Promise<void> {
     const deleted = ids.includes(SYSTEM_GROUP)
       ? stopped.groups.filter((group) => wasDeleted(stopped, group, records)).map(({ group }) => group)
       : [];
-    const { current, leftOut } = exportedGroups(ids, records, stopped.identity.layouts ?? [], deleted);
+    const unfetched = absentPartitions(stopped, records).filter(isUnfetchedChild);
+    const { current, leftOut, parents } = exportedGroups(
+      ids,
+      records,
+      stopped.identity.layouts ?? [],
+      deleted,
+      unfetched,
+    );
     for (const group of groups) {
       const isSystemByName = keyspace !== undefined && group.group === SYSTEM_GROUP;
       if (current.has(group.group) || isSystemByName) await exportGroup(stopped, group, flags);
+      const children = parents.get(group.group);
+      if (children !== undefined) await exportGroup(stopped, group, flags, (key) => isOfAny(children, key));
     }
     for (const each of leftOut) {
       if (keyspace === undefined || each.keyspace === keyspace) process.stderr.write(`left out: ${each.text}\n`);
@@ -154,12 +169,23 @@ async function exportAll(dir: string, flags: ExportFlags): Promise<void> {
   }
 }
 
-async function exportGroup(stopped: StoppedDirectory, group: StoppedGroup, flags: ExportFlags): Promise<void> {
+function isOfAny(children: readonly AbsentPartition[], key: KeyString): boolean {
+  return children.some(
+    ({ partition, record: { config } }) => partitionOf(key, config.partitions, config.hashSeed) === partition,
+  );
+}
+
+async function exportGroup(
+  stopped: StoppedDirectory,
+  group: StoppedGroup,
+  flags: ExportFlags,
+  isWanted: (key: KeyString) => boolean = () => true,
+): Promise<void> {
   const { committed: committedOnly = false, prefix = '' } = flags;
   const { reader, unsure } = stateOf(stopped, group, { committedOnly, nowMs: systemClock.wallMs() });
   let keys = 0;
   for (const [key, item] of itemsOf(reader)) {
-    if (!key.startsWith(prefix)) continue;
+    if (!key.startsWith(prefix) || !isWanted(key)) continue;
     for (const exported of exportedItems(reader, key, item)) {
       if (beginsKey(exported)) keys++;
       await print(lineOf(group.keyspace, exported));

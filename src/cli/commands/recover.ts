@@ -1,11 +1,12 @@
 import { randomBytes } from 'node:crypto';
 import { statSync } from 'node:fs';
 import { Command } from 'commander';
-import { groupLabel } from '../../base/brand.js';
+import { groupLabel, type GroupId } from '../../base/brand.js';
 import { KvorumError } from '../../base/errors/error.js';
 import { StoppedDirectory } from '../../replica/control/offline/directory.js';
 import {
   missingPartitions,
+  outdatedPartitions,
   planRecovery,
   recoverAlone,
   type GroupPlan,
@@ -34,6 +35,8 @@ interface Survivor {
   readonly writtenAt: string;
   readonly groups: readonly GroupPlan[];
   readonly missing: readonly MissingPartition[];
+  /** The partitions that go on with the keys from before a split, which the survivor has missed. */
+  readonly outdated: readonly GroupId[];
 }
 
 /** `kvorum recover`: rebuilds a cluster that lost its majority from one survivor. */
@@ -66,7 +69,8 @@ function survivorOf(stopped: StoppedDirectory): Survivor {
       `${stopped.dir} has no log of a raft or semisync keyspace. If the topology has such a keyspace, recover another survivor; otherwise just start the replica`,
     );
   }
-  return { dir: stopped.dir, replica, cluster, writtenAt, groups, missing: missingPartitions(stopped, groups) };
+  const [missing, outdated] = [missingPartitions(stopped, groups), outdatedPartitions(stopped)];
+  return { dir: stopped.dir, replica, cluster, writtenAt, groups, missing, outdated };
 }
 
 async function recover(dir: string, command: Command): Promise<void> {
@@ -114,7 +118,7 @@ function describeMissing({ missing, replica }: Survivor): readonly string[] {
 
 /** Describes the writes and the members that a recovery gives up. */
 export function describeLoss(survivor: Survivor): string {
-  const { groups, replica, writtenAt } = survivor;
+  const { groups, outdated, replica, writtenAt } = survivor;
   const others = distinct(groups.flatMap(({ members }) => members)).filter((id) => id !== replica);
   const lines = [
     `Lost: every write that was acknowledged after these entries and is only on ${others.join(', ') || 'no other replica'}.`,
@@ -123,6 +127,10 @@ export function describeLoss(survivor: Survivor): string {
   if (others.length > 0) {
     lines.push(`${others.join(', ')} cannot come back with the data that they have, and their ids are used up.`);
   }
+  if (outdated.length > 0)
+    lines.push(
+      `${outdated.map(groupLabel).join(', ')}: ${replica} has missed a split, and has the keys from before it.`,
+    );
   const lowered = [...new Set(groups.filter(({ engine }) => engine === 'semisync').map(({ keyspace }) => keyspace))];
   if (lowered.length > 0) {
     lines.push(

@@ -1,10 +1,13 @@
 import { parseGroupId, type GroupId } from '../../base/brand.js';
 import type { KeyspaceLayout } from '../../base/layout.js';
 import { groupsOfRecord, SYSTEM_GROUP, type PlacedRecord } from '../../replica/control/metadata/records.js';
+import type { AbsentPartition } from '../../replica/control/offline/survivor-groups.js';
 
 export interface ExportedGroups {
   /** The groups that hold the present keys. */
   readonly current: ReadonlySet<GroupId>;
+  /** The kept parents of missed splits, each with the partitions that are exported from it. */
+  readonly parents: ReadonlyMap<GroupId, readonly AbsentPartition[]>;
   /** The omissions of an export of these groups, a line for each keyspace or group. */
   readonly leftOut: readonly { readonly keyspace: string; readonly text: string }[];
 }
@@ -12,13 +15,14 @@ export interface ExportedGroups {
 /**
  * Selects the groups of a data directory to export. Excludes the system group, which no import accepts, and the parents
  * of a finished split or children of an unfinished one, whose stale keys would overwrite current ones. Of the `deleted` groups,
- * only a compacted log is left.
+ * only a compacted log is left. The keys of an `unfetched` child are in its parent, if the replica has kept that.
  */
 export function exportedGroups(
   groups: readonly GroupId[],
   records: readonly PlacedRecord[],
   layouts: readonly KeyspaceLayout[],
   deleted: readonly GroupId[] = [],
+  unfetched: readonly AbsentPartition[] = [],
 ): ExportedGroups {
   const partitionsOf = new Map(
     [...layouts, ...records.map(({ config }) => config)].map((each) => [each.name, each.partitions]),
@@ -27,6 +31,11 @@ export function exportedGroups(
   for (const group of groups.filter((each) => each !== SYSTEM_GROUP)) {
     const { keyspace } = parseGroupId(group);
     byKeyspace.set(keyspace, [...(byKeyspace.get(keyspace) ?? []), group]);
+  }
+  const parents = new Map<GroupId, readonly AbsentPartition[]>();
+  for (const child of unfetched) {
+    const parent = child.parent?.group;
+    if (parent !== undefined) parents.set(parent, [...(parents.get(parent) ?? []), child]);
   }
   const current = new Set<GroupId>();
   const leftOut: { keyspace: string; text: string }[] = [];
@@ -40,19 +49,23 @@ export function exportedGroups(
       const created = Number(/~(\d+)/.exec(group)?.[1] ?? 0);
       return created !== 0 && created !== record?.created && groups.includes(SYSTEM_GROUP);
     };
-    const candidates = named.length > 0 ? named : stored.filter((group) => !wasDropped(group));
-    const kept = candidates.filter((group) => !deleted.includes(group));
+    const children = unfetched.filter((child) => child.record === record);
+    const candidates = named.length + children.length > 0 ? named : stored.filter((group) => !wasDropped(group));
+    const kept = candidates.filter(
+      (group) => !deleted.includes(group) && children.every((each) => each.group !== group),
+    );
     for (const group of stored) {
       if (kept.includes(group)) current.add(group);
-      else if (!named.includes(group))
+      else if (!named.includes(group) && !parents.has(group))
         leftOut.push({ keyspace, text: `${group}, which is left over from a split or a drop` });
     }
     const held = new Set(kept.map((group) => parseGroupId(group).partition));
+    for (const { parent, partition } of children) if (parent !== undefined) held.add(partition);
     const partitions = partitionsOf.get(keyspace) ?? 0;
     const missing = Array.from({ length: partitions }, (_, at) => at).filter((at) => !held.has(at));
     if (missing.length === 0) continue;
     const text = `partitions ${missing.join(', ')} of ${keyspace}, of which this replica holds nothing: export the other replicas too`;
     leftOut.push({ keyspace, text });
   }
-  return { current, leftOut };
+  return { current, parents, leftOut };
 }

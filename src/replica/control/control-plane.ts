@@ -169,11 +169,13 @@ export class ControlPlane {
       copiesOf: (config) => copiesOf(config, this.cluster.ids.length, this.regions),
       connected: (member) => this.#connect(member),
       nameFor: (peer, group) => this.nameFor(peer, group),
-      onChanged: () => {
-        this.#onGroupsChanged();
-        loop.onRepairChanged();
-      },
+      onChanged: () => this.#onMembersReplaced(),
     });
+  }
+
+  #onMembersReplaced(): void {
+    this.#onGroupsChanged();
+    this.#loop.onRepairChanged();
   }
 
   #createLevel(): ClusterLevel {
@@ -360,6 +362,7 @@ export class ControlPlane {
       regionOf: (replica) => this.addresses.regionOf(replica),
       serves: (group) => this.repair.serves(group),
       lost: this.repair,
+      onReplaced: () => this.#onMembersReplaced(),
       isLost: (child) => this.repair.isLost(child),
       onPrepared: (children) => this.repair.onPrepared(children),
       clusterMembership: () => this.cluster.committed,

@@ -364,6 +364,7 @@ export class RuntimeKeyspaces implements SystemControl {
   }
 
   async split(name: string): Promise<Keyspace> {
+    await this.#catchUp(); // An outdated record could show a split that has ended, whose outcome is not this request's.
     if (this.#options.keyspace(name) === undefined) throw unknown(name);
     const { group, topology } = this.#options;
     const config =

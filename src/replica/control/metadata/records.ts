@@ -59,6 +59,8 @@ export interface KeyspaceRecord {
   readonly isOfTopology?: true;
   /** Set once the keyspace has been split at least once. */
   readonly isSplit?: true;
+  /** The number of partitions before the first split, which the names of those groups lack. Release 0.9 does not record it. */
+  readonly firstPartitions?: number;
   /** The last forced semisync epoch of each former parent, keyed `<partitions>/<partition>`; part of the Lineage. */
   readonly forcedEpochs?: Readonly<Record<string, Term>> | undefined;
   /** The state of the running split, if there is one. */

@@ -42,6 +42,8 @@ import {
   strandedOf,
   type PlacedRecord,
 } from './records.js';
+import { formerLayoutOf } from '../splits/former-parents.js';
+import { KeptParents } from '../splits/kept-parents.js';
 import { Splitter, type SplitterOptions } from '../splits/splitter.js';
 import type { DeclaredGroups } from '../founding/declared/declared-groups.js';
 import type { Leadership } from '../leaders/leadership.js';
@@ -71,9 +73,11 @@ export interface SystemGroupOptions extends Pick<SplitterOptions, 'isLost' | 'on
   create(group: GroupId, config: KeyspaceConfig, start: MemberStart): AnyMember;
   /** Tells the event loop that a member gets no more turns. */
   closed(group: GroupId): void;
+  /** Called when a group has got a new member in place of a stopped one. */
+  onReplaced(): void;
   /** Reports to a new member which peers are connected. */
   connected(member: AnyMember): void;
-  readonly storage: Pick<Storage, 'checkpoint' | 'forget' | 'groups' | 'log'>;
+  readonly storage: Pick<Storage, 'checkpoint' | 'closeCheckpoint' | 'forget' | 'groups' | 'log'>;
   readonly scheduler: Scheduler;
   onFailed(error: unknown): void;
   /** The roster's committed membership. */
@@ -143,6 +147,7 @@ export class SystemGroup {
   readonly #splitter: Splitter;
   readonly #childElections: ChildElections;
   readonly #dropped: DroppedGroups;
+  readonly #parents: KeptParents;
   #hasStatedRack = false;
   #isPollScheduled = false;
   #revision = 0;
@@ -181,6 +186,11 @@ export class SystemGroup {
     });
     this.#childElections = new ChildElections(options);
     this.#dropped = new DroppedGroups(options);
+    this.#parents = new KeptParents({
+      ...options,
+      store: this.store,
+      delete: (group, closed) => this.#dropped.delete(group, closed),
+    });
     const placing = {
       store: this.store,
       isUp,
@@ -188,7 +198,13 @@ export class SystemGroup {
     };
     this.dead = new DeadReplicas({ ...options, ...placing, awaitedBySplit: (record) => this.awaitedBySplit(record) });
     this.#rebalancer = new Rebalancer({ ...placing, dead: this.dead });
-    this.recovery = new PartitionRecovery({ ...options, ...placing, cluster: () => cluster() ?? UNKNOWN_MEMBERSHIP });
+    this.recovery = new PartitionRecovery({
+      ...options,
+      ...placing,
+      cluster: () => cluster() ?? UNKNOWN_MEMBERSHIP,
+      hasOnlyParent: (record, partition) => this.#parents.standsIn(record, partition),
+      adoptParent: (record, partition) => this.#adoptParent(record, partition),
+    });
     this.reconciler = new Reconciler({
       ...options,
       ...placing,
@@ -328,6 +344,7 @@ export class SystemGroup {
       if (this.#options.declared.check(this.reconciler)) this.onChanged();
       this.onCaughtUp();
     }
+    if (this.isFollowed) this.#parents.check(this.#records);
     this.#dropped.check(nowMs);
     this.tails.expire(nowMs);
   }
@@ -454,13 +471,29 @@ export class SystemGroup {
     this.#isClean = true;
     const { members, storage } = this.#options;
     const prepared = new Set(this.#records.flatMap(preparedGroups));
-    // A split has replaced the original groups of a topology keyspace, such as `app/0`. A created or placed keyspace `app`
-    // never had that group, so `app/0` then holds the data of a former keyspace with that name, and must stay.
-    const split = this.#records.filter(({ isOfTopology, isSplit }) => isSplit === true && isOfTopology === true);
     for (const group of storage.groups()) {
-      const isReplaced = split.some(({ config }) => config.name === parseGroupId(group).keyspace);
-      if ((isOfRecord(group) || isReplaced) && !members.has(group) && !prepared.has(group)) this.#dropped.delete(group);
+      const isReplaced = this.#records.some((record) => formerLayoutOf(record, group) !== null);
+      if ((isOfRecord(group) || isReplaced) && !members.has(group) && !prepared.has(group))
+        this.#parents.release(group, this.#records);
     }
+  }
+
+  /** Copies a partition from its kept parent, and replaces the empty member by one that opens that copy. */
+  async #adoptParent(record: PlacedRecord, partition: number): Promise<void> {
+    const { members, self, storage } = this.#options;
+    const group = groupBetween(record, partition, self);
+    const member = members.get(group);
+    if (member?.engine !== 'raft' || !(await this.#parents.adopt(record, partition, member))) return;
+    const refusal = new KvorumError('no_leader', 'The partition is being recovered');
+    member.stop(refusal, refusal);
+    await member.close();
+    await storage.closeCheckpoint(group);
+    this.whenFollowed(() => {
+      if (members.get(group) !== member || this.member.closed) return; // The keyspace may have been dropped meanwhile.
+      this.#options.closed(group);
+      this.#open(group, record, partition);
+      this.#options.onReplaced();
+    });
   }
 
   /** Keeps the end of a member's log for archivers, unless its group goes on at other replicas. */
@@ -481,7 +514,7 @@ export class SystemGroup {
     const certain = hasMoved ? new KvorumError('not_member', 'The partition is on other replicas now') : dropped;
     member.cancelMaintenance();
     member.stop(hasMoved ? new KvorumError('outcome_unknown', certain.message) : dropped, certain);
-    this.#dropped.delete(member.group, member.close());
+    this.#parents.release(member.group, this.#records, member);
   }
 }
 

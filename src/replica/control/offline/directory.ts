@@ -30,7 +30,7 @@ export class StoppedDirectory {
   readonly groups: readonly StoppedGroup[];
   readonly #lock: DirectoryLock;
   readonly #checkpoints: CheckpointDirectory;
-  readonly #stores: CheckpointStore[];
+  readonly #stores: Map<GroupId, CheckpointStore>;
 
   /**
    * Locks and opens the directory. Throws usage, data_dir_locked, data_dir_mismatch, data_dir_newer, log_corrupt or
@@ -44,12 +44,12 @@ export class StoppedDirectory {
       );
     }
     const lock = fs.lockSync(join(dir, DATA_DIR.lock));
-    const opened: CheckpointStore[] = [];
+    const opened = new Map<GroupId, CheckpointStore>();
     try {
       const identity = identityOf(dir);
       return new StoppedDirectory(dir, identity, lock, await openCheckpoints(dir, identity), opened);
     } catch (error) {
-      for (const store of opened) await store.close();
+      for (const store of opened.values()) await store.close();
       lock.release();
       returnToOwner(dir);
       throw error;
@@ -61,7 +61,7 @@ export class StoppedDirectory {
     identity: IdentityFile,
     lock: DirectoryLock,
     checkpoints: CheckpointDirectory,
-    stores: CheckpointStore[],
+    stores: Map<GroupId, CheckpointStore>,
   ) {
     this.dir = dir;
     this.#lock = lock;
@@ -84,28 +84,40 @@ export class StoppedDirectory {
 
   /** Returns the checkpoint store of a group, creating it if it is missing. */
   storeOf(group: GroupId): CheckpointStore {
-    const known = this.groups.find((candidate) => candidate.group === group)?.store ?? null;
-    if (known !== null) return known;
-    const store = this.#checkpoints.open(group);
-    this.#stores.push(store);
+    const store = this.#stores.get(group) ?? this.#checkpoints.open(group);
+    this.#stores.set(group, store);
     return store;
   }
 
   /** Opens a group's log and checkpoint; null if the group never stored anything. */
   #open(group: GroupId): StoppedGroup | null {
     const log = this.replay.groups.get(group);
-    const store = fs.existsSync(this.#checkpoints.pathOf(group)) ? this.#checkpoints.open(group) : null;
-    if (store !== null) this.#stores.push(store);
+    const store = fs.existsSync(this.#checkpoints.pathOf(group)) ? this.storeOf(group) : null;
     const mark = store?.mark ?? null;
     const hasOrigins = [...this.replay.groups.keys()].some((id) => parseOriginLog(id)?.group === group);
     if (log === undefined && mark === null && !hasOrigins) return null;
-    const engine = log === undefined ? 'leaderless' : isSemisync(log, mark) ? 'semisync' : 'raft';
-    return { group, keyspace: parseGroupId(group).keyspace, engine, log, store, mark };
+    // A child of a split has its checkpoint before its log. Leaderless checkpoints name no voters.
+    const isOrdered = log !== undefined || (mark?.membership.membership.voters.length ?? 0) > 0;
+    const engine = !isOrdered ? 'leaderless' : isSemisync(log, mark) ? 'semisync' : 'raft';
+    const stores = this.#stores;
+    return {
+      group,
+      keyspace: parseGroupId(group).keyspace,
+      engine,
+      log,
+      // A recovery writes checkpoints, and reads the state again afterwards.
+      get store() {
+        return stores.get(group) ?? null;
+      },
+      get mark() {
+        return stores.get(group)?.mark ?? null;
+      },
+    };
   }
 
   async close(): Promise<void> {
     try {
-      for (const store of this.#stores) await store.close();
+      for (const store of this.#stores.values()) await store.close();
       await this.#checkpoints.close();
     } finally {
       this.#lock.release();
@@ -142,7 +154,8 @@ function openCheckpoints(dir: string, identity: IdentityFile): Promise<Checkpoin
  * Tells a semisync group from a Raft group. Only semisync has a write quorum. Raft stores its membership with every
  * hard state, which semisync does only for partitions that move.
  */
-function isSemisync({ entries, hardState, memberships }: RecoveredGroup, mark: CheckpointMark | null): boolean {
+function isSemisync(log: RecoveredGroup | undefined, mark: CheckpointMark | null): boolean {
+  const { entries = [], hardState = null, memberships = null } = log ?? {};
   if (mark?.quorum !== undefined || entries.some(({ kind }) => kind === 'quorum')) return true;
   return memberships === null && hardState !== null;
 }

@@ -18,6 +18,7 @@ import { KvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
 import { createPrng } from '../../../base/prng.js';
 import { revisionsWithin } from '../../../base/revision-bump.js';
+import { systemScheduler } from '../../../base/scheduler.js';
 import type { Entry } from '../../../engines/entry.js';
 import { createRaft } from '../../../engines/raft/index.js';
 import { UNKNOWN_MEMBERSHIP, votersOnly, type Membership } from '../../../engines/raft/membership.js';
@@ -27,6 +28,7 @@ import { MEMBERS_MAX, nextBallot, sortedMembers } from '../../../engines/semisyn
 import { formedWith as firstMembers, idsOf, slotOf, type Members } from '../../../engines/semisync/members.js';
 import { forcedOpening, othersLeft, withSlot } from '../../../engines/semisync/alone.js';
 import { readQuorum } from '../../../engines/semisync/quorum-history.js';
+import { reopenedLevel, stageOf } from '../../../kv/closing.js';
 import { BatchBuilder, KvStateMachine } from '../../../state-machine/index.js';
 import { DATA_DIR } from '../../../storage/disk-storage.js';
 import { writeIdentity } from '../../../storage/identity.js';
@@ -38,18 +40,22 @@ import { isOfRecord } from '../../groups/groups.js';
 import { recoverLog } from '../../groups/ordered/recover.js';
 import { identityFrom, identityPut, recoveryPut } from '../founding/cluster-identity.js';
 import { reconcile } from '../../groups/raft/recover.js';
-import {
-  groupBetween,
-  groupsOfRecord,
-  recordOf,
-  startOf,
-  SYSTEM_GROUP,
-  type PlacedRecord,
-} from '../metadata/records.js';
+import { groupsOfRecord, readRecords, recordOf, startOf, SYSTEM_GROUP } from '../metadata/records.js';
+import { foldLog } from '../splits/former-parents.js';
+import { cancellation, closing } from '../splits/split.js';
 import type { StoppedDirectory, StoppedGroup } from './directory.js';
 import { declarationOf, foundersOf, readDeclarations } from '../founding/declared/declarations.js';
 import type { KvReader } from '../../../kv/types.js';
-import { metadataIn, recordsIn, stateOf, wasDeleted } from './state.js';
+import { metadataIn, recordsIn, stateOf } from './state.js';
+import {
+  absentPartitions,
+  asBegun,
+  beginChild,
+  hasOlderCopy,
+  isFormerParent,
+  isUnfetchedChild,
+  liveGroups,
+} from './survivor-groups.js';
 import { NO_REPAIR, type RepairRecord } from '../../../storage/repair-record.js';
 import { INTENTS_DELETE } from '../members/intents.js';
 
@@ -78,6 +84,8 @@ export interface GroupPlan {
    * rewritten IDENTITY file no longer records it.
    */
   readonly formedWith: Membership | null;
+  /** Writes the checkpoint that the group needs before those records, if a split has left it without one. */
+  readonly begin?: () => Promise<void>;
 }
 
 /** Plans the recovery of every leader-based group. Throws not_member if this replica does not belong to one of them. */
@@ -92,17 +100,36 @@ export function planRecovery(stopped: StoppedDirectory): readonly GroupPlan[] {
     throw new KvorumError('not_member', `${detail}: recover another survivor, or save its data with kvorum export`);
   }
   const records = recordsIn(stopped);
-  return stopped.groups.flatMap((group) => {
-    const record = records.find(({ config }) => config.name === group.keyspace);
-    if (group.engine === 'leaderless' || wasDeleted(stopped, group, records)) return [];
+  const planOf = (group: StoppedGroup): GroupPlan => {
     if (group.engine === 'raft') return planRaft(stopped, group);
+    const record = records.find(({ config }) => config.name === group.keyspace);
     // A group that was created or declared later began with the members of that time.
     const founders = isOfRecord(group.group)
       ? record && startOf(record, parseGroupId(group.group).partition, stopped.self, false).membership
       : declarations &&
         foundersOf(declarationOf(declarations, group.keyspace), stopped.identity.formation?.removed ?? []);
     return planSemisync(stopped, group, founders ?? null);
+  };
+  const absent = absentPartitions(stopped, records);
+  const isStored = ({ engine, group }: StoppedGroup): boolean =>
+    engine !== 'leaderless' && !absent.some((each) => each.group === group);
+  const hasParents = stopped.groups.some(({ group }) => isFormerParent(records, group));
+  const plans = liveGroups(stopped, records)
+    .filter(isStored)
+    .map((each): GroupPlan => {
+      if (each.group !== SYSTEM_GROUP || !hasParents) return planOf(each);
+      // A start opens the groups that the system group's checkpoint names, and the parents still have the former voters.
+      return {
+        ...planOf(each),
+        begin: () => foldLog(each.group, stopped.storeOf(each.group), each.log, systemScheduler),
+      };
+    });
+  const cluster = votersOnly(plans.find(({ group }) => group === SYSTEM_GROUP)?.members ?? [stopped.self]);
+  const begun = absent.map((each): GroupPlan => {
+    const plan = { ...planOf(asBegun(stopped, each, cluster)), lastIndex: logIndex(0), lastTerm: term(0) };
+    return isUnfetchedChild(each) ? { ...plan, begin: () => beginChild(stopped, each, cluster) } : plan;
   });
+  return [...plans, ...begun].sort((one, other) => (one.group < other.group ? -1 : 1));
 }
 
 /** False for a group that no topology declares any more. Its rebuild stays recorded, and must not prevent a recovery. */
@@ -125,23 +152,25 @@ export interface MissingPartition {
 
 /** The partitions that a recovery from this replica gives up, since it retires their holders. */
 export function missingPartitions(stopped: StoppedDirectory, plans: readonly GroupPlan[]): readonly MissingPartition[] {
-  const { self } = stopped;
   const voters = plans.find(({ group }) => group === SYSTEM_GROUP)?.voters ?? [];
-  // A replica that has missed a split has neither a checkpoint nor a log entry of a child, until it has fetched that child.
-  const filled = new Set([
-    ...plans.flatMap(({ group, lastIndex }) => (lastIndex > 0 ? group : [])),
-    ...stopped.groups.flatMap(({ group, mark }) => ((mark?.index ?? 0) > 0 ? group : [])),
-  ]);
-  const awaitsChild = (record: PlacedRecord, partition: number): boolean =>
-    record.isSplit === true && record.config.engine === 'raft' && !filled.has(groupBetween(record, partition, self));
-  return recordsIn(stopped).flatMap((record) =>
+  const records = recordsIn(stopped);
+  const unfetched = absentPartitions(stopped, records).filter(
+    (each) => isUnfetchedChild(each) && !hasOlderCopy(stopped, each),
+  );
+  return records.flatMap((record) =>
     groupsOfRecord(record).flatMap((_, partition) => {
       const holders = record.assignment?.[partition];
-      const isHere = holders?.includes(self) !== false;
-      if (isHere && !awaitsChild(record, partition)) return [];
+      const isUnfetched = unfetched.some((each) => each.record === record && each.partition === partition);
+      if (holders?.includes(stopped.self) !== false && !isUnfetched) return [];
       return { keyspace: record.config.name, partition, holders: holders ?? voters };
     }),
   );
+}
+
+/** The children of splits that the replica has missed, which go on with its keys from before the split. */
+export function outdatedPartitions(stopped: StoppedDirectory): readonly GroupId[] {
+  const absent = absentPartitions(stopped, recordsIn(stopped));
+  return absent.flatMap((each) => (isUnfetchedChild(each) && hasOlderCopy(stopped, each) ? each.group : []));
 }
 
 function planRaft(stopped: StoppedDirectory, group: StoppedGroup): GroupPlan {
@@ -182,7 +211,9 @@ function planRaft(stopped: StoppedDirectory, group: StoppedGroup): GroupPlan {
         entries.push(
           newIdentity(stopped, { index: indexAfter(last.index), term: next }, folder, [...revisions.keys()]),
         );
-      entries.push(...raising(revisions.get(group.group), indexAfter(lastIndex, entries.length + 1), next));
+      entries.push(
+        ...raising(stopped, group, revisions.get(group.group), indexAfter(lastIndex, entries.length + 1), next),
+      );
       return [
         ...restartOf(group, recovered.entries.length === 0 ? recovered : null),
         {
@@ -210,13 +241,35 @@ function newIdentity(
   builder.addCommand({ operations: [recoveryPut(metadata, [...keyspaces])] });
   builder.addCommand({ operations: [identityPut(identityFrom(folder))] });
   builder.addCommand({ operations: [INTENTS_DELETE] }); // The survivor stays, even if it was leaving.
+  // The parents have all of the survivor's keys, whereas the children may be incomplete, or have the former voters.
+  for (const record of readRecords(metadata).filter(({ splitting }) => splitting !== undefined))
+    builder.addCommand({ operations: cancellation(record, 'kvorum recover has interrupted it') });
   return { ...position, kind: 'commands', payload: builder.take() };
 }
 
-/** The entry that raises a group's revision, and so its fencing tokens; none without a revision. */
-function raising(revision: Revision | undefined, index: LogIndex, entryTerm: Term): readonly Entry[] {
+/** A group's state with its whole log, and with the checkpoint that the recovery may have written for it. */
+function readerOf(stopped: StoppedDirectory, group: GroupId): KvReader {
+  const store = stopped.storeOf(group);
+  const stored = { group, keyspace: parseGroupId(group).keyspace, engine: 'raft', store, mark: store.mark } as const;
+  const log = stopped.replay.groups.get(group);
+  return stateOf(stopped, { ...stored, log }, { committedOnly: false, nowMs: 0 }).reader;
+}
+
+/**
+ * The entry that raises a group's revision, and so its fencing tokens; none without a revision. It first reopens a group
+ * that a split has closed, of which the survivor's system group may not even know.
+ */
+function raising(
+  stopped: StoppedDirectory,
+  { group }: StoppedGroup,
+  revision: Revision | undefined,
+  index: LogIndex,
+  entryTerm: Term,
+): readonly Entry[] {
   if (revision === undefined) return [];
   const builder = new BatchBuilder();
+  const { closingLevel = 0 } = readerOf(stopped, group);
+  if (stageOf(closingLevel) !== 0) builder.addCommand(closing(reopenedLevel(closingLevel)));
   builder.addCommand({ operations: [], minRevision: revision });
   return [{ index, term: entryTerm, kind: 'commands', payload: builder.take() }];
 }
@@ -229,11 +282,10 @@ function raisedRevisions(stopped: StoppedDirectory, plans: readonly GroupPlan[])
   const nowMs = systemClock.wallMs();
   const segment = stopped.replay.segments.at(-1);
   const writtenMs = segment === undefined ? nowMs : statSync(segment.path).mtimeMs;
-  const planned = new Set(plans.map(({ group }) => group));
-  const groups = stopped.groups.filter(({ group }) => group !== SYSTEM_GROUP && planned.has(group));
+  const groups = plans.filter(({ group }) => group !== SYSTEM_GROUP);
   return new Map(
     groups.map((group) => {
-      const { nowMs: loggedMs, revision } = stateOf(stopped, group, { committedOnly: false, nowMs: 0 }).reader;
+      const { nowMs: loggedMs, revision } = readerOf(stopped, group.group);
       // Copying a directory, or running without a majority, renews the time of its files. A group with locks logs its own time.
       const knownMs = loggedMs === null || loggedMs === 0 ? writtenMs : Math.min(writtenMs, loggedMs);
       const raise = Math.min(revisionsWithin(nowMs - knownMs), Math.floor(RAISE_MAX / groups.length));
@@ -311,11 +363,8 @@ function restartOf(
  * that writes may be missing, and then a quorum entry in which all other members have left. A replica that never was a
  * member starts the group anew.
  */
-function planSemisync(
-  { identity, self }: StoppedDirectory,
-  group: StoppedGroup,
-  founders: Membership | null,
-): GroupPlan {
+function planSemisync(stopped: StoppedDirectory, group: StoppedGroup, founders: Membership | null): GroupPlan {
+  const { identity, self } = stopped;
   const recovered = recoverLog(group.group, group.log, group.mark, true);
   const last = recovered.entries.at(-1) ?? { index: recovered.baseIndex, term: recovered.baseTerm };
   const hardState = group.log?.hardState ?? null;
@@ -342,7 +391,10 @@ function planSemisync(
     others: members.slots.filter((id) => id !== self),
     formedWith: null,
     records: (_folder, revisions) => {
-      const entries = [...own, ...raising(revisions?.get(group.group), indexAfter(last.index, own.length + 1), next)];
+      const entries = [
+        ...own,
+        ...raising(stopped, group, revisions?.get(group.group), indexAfter(last.index, own.length + 1), next),
+      ];
       return [
         ...restartOf(group, recovered.restarted ? recovered : null),
         {
@@ -386,8 +438,8 @@ async function keepFirstMembers(stopped: StoppedDirectory, { formedWith: first, 
  * Makes this replica the only voter of all its groups, and returns the path of the saved IDENTITY file. `folder` gives
  * the data directory a new id and a new history, so that it and the former members refuse each other.
  *
- * There are two atomic steps: the IDENTITY file, then one WAL append for all groups. A crash between them leaves a
- * replica without a majority, as before, and the command can be repeated.
+ * The steps are the IDENTITY file, the checkpoints of unfetched children, and one WAL append for all groups. A crash before
+ * the last leaves a replica without a majority, as before, and the command can be repeated.
  */
 export async function recoverAlone(
   stopped: StoppedDirectory,
@@ -395,7 +447,6 @@ export async function recoverAlone(
   folder: string,
 ): Promise<string> {
   const { dir, identity, self } = stopped;
-  const revisions = raisedRevisions(stopped, plans);
   const copy = join(dir, `IDENTITY.before-${folder.slice(0, 8)}`);
   copyFileSync(join(dir, 'IDENTITY'), copy);
   for (const plan of plans) await keepFirstMembers(stopped, plan);
@@ -405,6 +456,8 @@ export async function recoverAlone(
   const repair = withDirectoryId(identity.repair ?? NO_REPAIR, self, folder);
   const formation = { prepared: [{ id: self, folder }], formed: true, joining: false, removed };
   writeIdentity(fs, dir, { ...identity, folder, formation, history: identityFrom(folder), repair });
+  for (const plan of plans) await plan.begin?.();
+  const revisions = raisedRevisions(stopped, plans);
   const records = plans.flatMap((plan) => plan.records(folder, revisions));
   await append(stopped, records);
   return copy;

@@ -5,7 +5,7 @@
  * reach the same diagnosis. The survivor takes each step of a recovery itself, on the condition of the record's revision: it
  * strikes the other holders from the record, continues alone, and records that the copies may be made again.
  */
-import type { GroupId, ReplicaId, Revision } from '../../../base/brand.js';
+import { parseGroupId, type GroupId, type ReplicaId, type Revision } from '../../../base/brand.js';
 import type { Logger } from '../../../base/logger.js';
 import type { Topology } from '../../../config/topology.js';
 import type { LogPosition } from '../../../engines/log/log.js';
@@ -40,6 +40,10 @@ export interface PartitionRecoveryOptions {
   readonly logger: Logger;
   readonly leadership: Leadership;
   readonly lost?: LostCopies | undefined;
+  /** Whether the parent of a missed split is this replica's only copy of the partition. */
+  hasOnlyParent(record: PlacedRecord, partition: number): boolean;
+  /** Copies such a partition from its parent, and opens its member anew. */
+  adoptParent(record: PlacedRecord, partition: number): Promise<void>;
   /** The cluster's membership. */
   cluster(): Membership;
   /** Whether the replica is connected; true for this replica itself. */
@@ -134,7 +138,7 @@ export class PartitionRecovery {
       } else if (!isLeaderless(member) && isStalled(member) && recovery?.isAlone !== true) {
         if (!this.#lacksHolder(record, partition)) continue;
         const { index, term } = member.logEnd;
-        stalled.push([stallKey(record, partition), this.#hasCopy(member) ? { index, term } : null]);
+        stalled.push([stallKey(record, partition), this.#hasCopy(record, member) ? { index, term } : null]);
       }
     }
     return stalled;
@@ -150,9 +154,10 @@ export class PartitionRecovery {
   }
 
   /** Whether the member has a copy of the partition. The destination of a move may have none yet. */
-  #hasCopy(member: Ordered): boolean {
+  #hasCopy(record: PlacedRecord, member: Ordered): boolean {
     const { lost } = this.#options;
-    const isKnown = member.logEnd.index > 0 || member.membershipStatus === 'voter';
+    const hasOnlyParent = this.#options.hasOnlyParent(record, parseGroupId(member.group).partition);
+    const isKnown = member.logEnd.index > 0 || member.membershipStatus === 'voter' || hasOnlyParent;
     return isKnown && lost?.isRebuilding(member.group) !== true;
   }
 
@@ -192,7 +197,7 @@ export class PartitionRecovery {
     revision: Revision,
   ): ReturnType<typeof narrowed> {
     const { partition, survivor } = recovery;
-    if (!isStalled(member) || !this.#hasCopy(member) || record.splitting !== undefined)
+    if (!isStalled(member) || !this.#hasCopy(record, member) || record.splitting !== undefined)
       return withRecovery(record, partition, null);
     return withRecovery(narrowed(record, partition, [survivor], revision), partition, { ...recovery, isAlone: true });
   }
@@ -213,6 +218,9 @@ export class PartitionRecovery {
     await store.persist();
     if (!(await store.isCurrent(record))) return;
     for (const member of members) {
+      const { partition } = parseGroupId(member.group);
+      // The next step continues with the new member, and checks the record again.
+      if (this.#options.hasOnlyParent(record, partition)) return await this.#options.adoptParent(record, partition);
       this.#alone.set(member, record.recoveredAt);
       member.step({ type: 'continueAlone' });
     }

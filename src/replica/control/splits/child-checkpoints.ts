@@ -20,7 +20,7 @@ const FIRST_EPOCH = nextBallot(term(0), 0);
 const FORMED = logIndex(0);
 
 /** A full copy replaces whatever an earlier copy has left in the child. */
-const EVERYTHING: readonly KeyRange[] = [['', null]];
+export const EVERYTHING: readonly KeyRange[] = [['', null]];
 
 /** Pre-copying stops when at most FEW_RECORDS records changed during a pass, or after COPIES_MAX passes. */
 const FEW_RECORDS = 1000;
@@ -87,7 +87,7 @@ async function writeAll(
     const written = children.every((child) => child.mark !== null) ? known : null;
     const metas =
       (ordered && written !== null ? metasAfter(store, meta, children, written, partOf) : null) ??
-      (await finish((ordered ? metasOfParts : dottedMetas)(store, meta, groups.length, partOf), scheduler));
+      (await inTurns((ordered ? metasOfParts : dottedMetas)(store, meta, groups.length, partOf), scheduler));
     const write = async (child: CheckpointStore, part: number): Promise<void> => {
       if (isComplete(child)) return; // The child was completed before a restart.
       const keyOf = ordered ? keysOfRecords(store) : keysOfDotted(store);
@@ -105,7 +105,7 @@ async function writeAll(
 }
 
 /** Runs an iterator to completion, yielding to the event loop between its steps. */
-async function finish<T>(steps: Iterator<undefined, T>, scheduler: Scheduler): Promise<T> {
+export async function inTurns<T>(steps: Iterator<undefined, T>, scheduler: Pick<Scheduler, 'nextTurn'>): Promise<T> {
   for (;;) {
     const { done, value } = steps.next();
     if (done === true) return value;

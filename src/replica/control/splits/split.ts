@@ -1,6 +1,6 @@
 import { split as doubled } from '../../../cluster/planner/split.js';
-import { logIndex, term, type ReplicaId } from '../../../base/brand.js';
-import type { Operation } from '../../../kv/types.js';
+import { logIndex, term, type ReplicaId, type Revision } from '../../../base/brand.js';
+import type { Command, Operation } from '../../../kv/types.js';
 import { ENGINE_CAPABILITIES } from '../../capabilities.js';
 import {
   attemptOf,
@@ -24,7 +24,7 @@ import { withoutReports, type SplitReports } from './split-reports.js';
  *   settled     the leaderless equivalent: all others have a replica's writes; once all report it, they are identical
  *   prepared    report: a member has complete children
  *   closed      report: enough members are prepared, and the parent serves no more reads
- *   done        all parents are closed: every replica switches to the children and deletes the parents
+ *   done        all parents are closed: every replica switches to the children, and deletes the parents once it has those
  *   cancelled   replaces any step before `done`: leaders reopen the parents, and every replica deletes its children
  *
  * `done` and `cancelled` both replace the record by compare-and-swap, so only one of them happens. Until `done` the
@@ -55,6 +55,12 @@ export function cancellation(record: PlacedRecord, reason: string): readonly Ope
   ];
 }
 
+/** The command that raises a group's closing level. It changes no key, because its condition never holds. */
+export function closing(closes: number): Command {
+  const nothing = { op: 'delete', key: '\0', condition: { kind: 'revision', revision: 0 as Revision } } as const;
+  return { operations: [nothing], closes };
+}
+
 /** The log position at which every child starts, on every member: a checkpoint without a log before it. */
 export const SPLIT_POINT = { index: 1, term: 1 } as const;
 
@@ -76,6 +82,7 @@ export function splitDone(record: KeyspaceRecord): KeyspaceRecord {
     ...(leaders !== undefined && { leaders: doubled(leaders) }),
     moved: Object.fromEntries(Array.from({ length: partitions }, (_, partition) => [partition, moved])),
     ...(forced.length > 0 && { forcedEpochs: { ...record.forcedEpochs, ...Object.fromEntries(forced) } }),
+    ...(record.isSplit !== true && { firstPartitions: config.partitions }),
     isSplit: true,
     splitting: undefined,
     cancelledSplit: undefined,

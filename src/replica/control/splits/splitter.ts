@@ -38,6 +38,7 @@ import {
 } from '../metadata/records.js';
 import {
   awaitedBy,
+  closing,
   held,
   holdersOf,
   isReady,
@@ -72,6 +73,7 @@ const ROLLBACK_ELECTING_MS = 3000;
  * final copy of a large partition also takes seconds.
  */
 const ROLLBACK_CONNECTED_MS = 60_000;
+const INTERRUPTED_EARLIER = 'a recovery had interrupted an earlier split. Split the keyspace again';
 
 export interface SplitterOptions {
   readonly self: ReplicaId;
@@ -262,7 +264,7 @@ export class Splitter {
     work.isReopened = closed.length === 0;
     for (const member of closed) {
       if (coreOf(member)?.role !== 'leader') continue;
-      this.#steps.run(`reopen ${member.group}`, () => raiseClosingLevel(member, closingLevel(attemptOf(record), 0)));
+      this.#steps.run(`reopen ${member.group}`, () => submitTo(member, closing(closingLevel(attemptOf(record), 0))));
     }
   }
 
@@ -447,9 +449,12 @@ export class Splitter {
     const leads = coreOf(member)?.role === 'leader';
     const attempt = attemptOf(record);
     const level = member.reader.closingLevel ?? 0;
-    if (level > closingLevel(attempt, 2)) return null; // The split was cancelled, and the local record is outdated.
+    // Either the local record is outdated, which makes the cancellation fail, or the parent was reopened by `kvorum recover`
+    // after a hold that the survivor's system group had missed. The cancellation then counts that attempt.
+    if (level > closingLevel(attempt, 2))
+      return leads ? () => this.#options.store.cancelSplit(record, INTERRUPTED_EARLIER) : null;
     if (level < closingLevel(attempt, 1))
-      return leads && mayClose ? () => raiseClosingLevel(member, closingLevel(attempt, 1)) : null;
+      return leads && mayClose ? () => submitTo(member, closing(closingLevel(attempt, 1))) : null;
     const membership = reports.memberships[partition];
     if (membership === undefined) return leads ? this.#settle(record, partition, member) : null;
     if (this.#isUnbacked(record, partition)) return () => this.#prepareAgain(record, partition, member, membership);
@@ -481,7 +486,7 @@ export class Splitter {
     const missing = voters.filter((id) => prepared[partition]?.includes(id) !== true);
     const mayMiss = toleratesMinority(record) && 2 * missing.length < voters.length;
     const isEnough = missing.length === 0 || (mayMiss && !missing.some((id) => this.#options.isUp(id)));
-    return isEnough ? () => raiseClosingLevel(member, closingLevel(attemptOf(record), 2)) : null;
+    return isEnough ? () => submitTo(member, closing(closingLevel(attemptOf(record), 2))) : null;
   }
 
   async #prepare(record: PlacedRecord, partition: number, member: AnyMember, membership?: ChildMembers): Promise<void> {
@@ -509,10 +514,4 @@ export class Splitter {
 
 function isConcerned(record: PlacedRecord): boolean {
   return record.splitting !== undefined || cancelledSplitOf(record) !== undefined;
-}
-
-/** Raises a group's closing level with a command that changes no key, because its condition never holds. */
-function raiseClosingLevel(member: RaftMember | SemisyncMember, closes: number): Promise<unknown> {
-  const nothing = { op: 'delete', key: '\0', condition: { kind: 'revision', revision: 0 as Revision } } as const;
-  return submitTo(member, { operations: [nothing], closes });
 }

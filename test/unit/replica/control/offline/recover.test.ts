@@ -9,6 +9,7 @@ import { SYSTEM_GROUP } from '../../../../../src/replica/control/metadata/record
 import type { StoppedDirectory, StoppedGroup } from '../../../../../src/replica/control/offline/directory.js';
 import {
   missingPartitions,
+  outdatedPartitions,
   planRecovery,
   stepsTo,
   type GroupPlan,
@@ -64,7 +65,15 @@ function plansWith(membership: Membership): readonly GroupPlan[] {
 
 t.test('the loss names the current members, and earlier ones stay removed', async (t) => {
   const groups = plansWith({ ...votersOnly([N1, N2, N4]), voters: [N1, N2], learners: [N4], removed: [N3] });
-  const loss = describeLoss({ dir: 'data/n1', replica: N1, cluster: 'c', writtenAt: '-', groups, missing: [] });
+  const loss = describeLoss({
+    dir: 'data/n1',
+    replica: N1,
+    cluster: 'c',
+    writtenAt: '-',
+    groups,
+    missing: [],
+    outdated: [],
+  });
   t.matchStrict(loss, /is only on n2, n4\.\n.*\nn2, n4 cannot come back/);
   t.strictSame(groups[0]?.others, [N2, N4, N3]);
 });
@@ -106,17 +115,27 @@ function afterSplit(...stored: readonly object[]): StoppedDirectory {
   return { self: N1, identity, groups } as unknown as StoppedDirectory;
 }
 
-t.test('the children of a split that the survivor has yet to fetch are named as given up', async (t) => {
-  const child = (group: string, index: number) => ({ group, keyspace: 'app', engine: 'leaderless', mark: { index } });
-  const missingIn = (stopped: StoppedDirectory) => missingPartitions(stopped, planRecovery(stopped));
+t.test('the unfetched children of a split are given up only if the survivor has no older copy', async (t) => {
+  const membership = { index: 0, membership: votersOnly([N1, N2, N3]) };
+  const stored = (group: string, index: number) => {
+    const engine = index === 0 ? 'leaderless' : 'raft'; // A pre-copy names no voters.
+    return { group, keyspace: 'app', engine, mark: { index, term: 1, membership } };
+  };
+  const lossesIn = (stopped: StoppedDirectory) => [
+    missingPartitions(stopped, planRecovery(stopped)),
+    outdatedPartitions(stopped),
+  ];
   const lacking = (partition: number) => ({ keyspace: 'app', partition, holders: [N1, N2, N3] });
-  t.strictSame(missingIn(afterSplit()), [lacking(0), lacking(1)]);
-  t.strictSame(missingIn(afterSplit(child('app~0x2/0', 1), child('app~0x2/1', 0))), [lacking(1)]);
-  t.strictSame(missingIn(afterSplit(child('app~0x2/0', 1), child('app~0x2/1', 9))), []);
+  const [first, second] = ['app~0x2/0', 'app~0x2/1'];
+  t.strictSame(lossesIn(afterSplit()), [[lacking(0), lacking(1)], []]);
+  t.strictSame(lossesIn(afterSplit(stored('app/0', 7))), [[], [first, second]], 'the parent');
+  t.strictSame(lossesIn(afterSplit(stored('app/0', 7), stored(first, 1))), [[], [second]]);
+  t.strictSame(lossesIn(afterSplit(stored(first, 1), stored(second, 0))), [[], [second]], 'a pre-copy');
+  t.strictSame(lossesIn(afterSplit(stored(first, 1), stored(second, 9))), [[], []]);
   const entries = [{ index: 1, term: 1, kind: 'commands', payload: new BatchBuilder().take() }];
   const log = { hardState: { term: 1, vote: N1, commit: 1 }, baseIndex: 0, baseTerm: 0, entries };
-  const restarted = { group: 'app~0x2/0', keyspace: 'app', engine: 'raft', log, mark: null };
-  t.strictSame(missingIn(afterSplit(restarted)), [lacking(1)], 'a child that a recovery has started empty');
+  const restarted = { group: first, keyspace: 'app', engine: 'raft', log, mark: null };
+  t.strictSame(lossesIn(afterSplit(restarted)), [[lacking(1)], []], 'a child that a recovery has started empty');
 });
 
 t.test('a group whose deletion a crash has interrupted prevents no recovery', async (t) => {
@@ -124,7 +143,7 @@ t.test('a group whose deletion a crash has interrupted prevents no recovery', as
   const cut = (group: string) => ({ group, keyspace: 'app', engine: 'raft', log, mark: { index: 42, term: 1 } });
   t.strictSame(
     planRecovery(afterSplit(cut('app/0'))).map(({ group }) => group),
-    [SYSTEM_GROUP],
+    ['app~0x2/0', 'app~0x2/1', SYSTEM_GROUP],
   );
   t.throws(() => planRecovery(afterSplit(cut('app~0x2/0'))), { code: exactly('checkpoint_corrupt') }, 'a live group');
 });

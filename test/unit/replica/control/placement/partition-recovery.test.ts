@@ -12,6 +12,7 @@ function isReported(engine: string, role: string, voters: string[], outgoing: st
   const record = { config, created: 1, assignment: [['n1', 'n2']] } as unknown as PlacedRecord;
   const member = {
     engine,
+    group: groupBetween(record, 0, SELF),
     [engine === 'raft' ? 'raft' : 'core']: { leader: null, role },
     logEnd: { index: 5, term: 2 },
     membershipStatus: voters.includes(SELF) ? 'voter' : 'unknown',
@@ -24,6 +25,7 @@ function isReported(engine: string, role: string, voters: string[], outgoing: st
     members: new Map([[groupBetween(record, 0, SELF), member]]),
     topology: { timing: { electionTimeoutMs: [500, 1000] } },
     cluster: () => ({ voters: [SELF] }),
+    hasOnlyParent: () => false,
     isUp: (id: string) => id === SELF,
   } as never);
   for (const nowMs of [1000, 2000]) recovery.check([record], nowMs);
