@@ -173,8 +173,6 @@ export const PEER_CAPABILITY = {
   leasePromises: since(RELEASE_0_4),
   /** Follows replaced data directories, compares copies and rebuilds members (`Incarnations` and later in peer.proto). */
   repair: since(RELEASE_0_4),
-  /** Follows the recovery of a placed partition (`recoveries` in the record of its keyspace). */
-  partitionRecovery: since(RELEASE_0_5),
   /** Answers surveys of its copies (`is_survey` and `about` of `RebuildRequest` in peer.proto). */
   surveys: since(RELEASE_0_5),
   /** Accepts TLS connections that carry the pulses of a blocked peer (transport/tcp/pulses.ts). */

@@ -66,7 +66,7 @@ export function restoreCommand(): Command {
     .option('--no-keys', 'restore users, keyspaces and revisions only')
     .option(
       '--bump-revision <n>',
-      'raise revisions by this much above those of the backup, instead of by an estimate; 0 raises nothing',
+      'raise revisions at least this much above those of the backup, if a wrong clock has put tokens above the floor',
       wholeNumber,
     )
     .addHelpText('after', HELP)

@@ -20,9 +20,9 @@ import {
 } from './restore-databases.js';
 import {
   alignKeyspace,
+  clusterTimeOf,
   createKeyspace,
-  raiseRevision,
-  revisionAfter,
+  raiseRevisions,
   savedOptions,
   type Warn,
 } from './restore-keyspaces.js';
@@ -46,7 +46,7 @@ export interface RestoreOptions {
   readonly keys: boolean;
   /** Whether to restore users; if undefined, `planUsers` decides. */
   readonly users: boolean | undefined;
-  /** The revision increase; if undefined, `revisionAfter` estimates it. */
+  /** The least increase over the backup's revisions; if undefined, the revision floor alone counts. */
   readonly bump: number | undefined;
   readonly warn: Warn;
   /** Called when the restore adds the cluster's first users. */
@@ -74,9 +74,10 @@ export async function restoreBackup(
   login: RestoreLogin,
   options: RestoreOptions,
 ): Promise<Restored> {
-  const { bump, isWhole, missing = false, warn } = options;
+  const { isWhole, missing = false, warn } = options;
   const { summary } = chain;
   for (const warning of chain.warnings ?? []) warn(warning);
+  await clusterTimeOf(login.client());
   if (missing) await checkKeeping(login.client());
   const { names, unwritten } = await createDatabases(login.client(), options.names);
   const target = await settingsOf(login.client());
@@ -98,11 +99,9 @@ export async function restoreBackup(
     if (!target.protected && plan.users.length > 0) options.onProtected();
     const client = login.client();
     const libraries = isWhole ? await restoreLibraries(client, summary.functions ?? [], options) : [];
-    const revisions: [string, number][] = [];
     const numbers = new Map<string, number>();
     for (const [saved, name] of names) {
       const known = keyspaceIn(target.keyspaces, name);
-      const present = known && { ...known, revision: await revisionOf(login.client(name)) };
       const wanted = savedOptions(summary, saved);
       const database = saved === name ? keyspaceIn(summary.settings, saved)?.database : undefined;
       if (database !== undefined) numbers.set(name, database);
@@ -111,11 +110,10 @@ export async function restoreBackup(
       const isOwn = known?.lineage !== undefined && known.lineage === keyspaceIn(summary.settings, saved)?.lineage;
       const isNew = !filled.has(name) && !(isOwn && (missing || options.prefix !== undefined));
       const state = unwritten.includes(name) ? 'unwritten' : isNew ? 'empty' : 'used';
-      if (existing.includes(name)) await alignKeyspace(client, name, wanted, present?.options, state, warn);
+      if (existing.includes(name)) await alignKeyspace(client, name, wanted, known?.options, state, warn);
       else await createKeyspace(client, name, stated === undefined ? wanted : { ...wanted, database: stated }, warn);
-      const revision = revisionAfter(summary, saved, present, { bump, nowMs: systemClock.wallMs() });
-      if (revision !== null && (await raiseRevision(client, name, revision, warn))) revisions.push([name, revision]);
     }
+    const revisions = await raiseRevisions(client, summary, { ...options, names });
     await compareNumbers(client, numbers, warn);
     if (isWhole) compareRedisSettings(summary.redis, target.redis, warn);
     const counts = options.keys
@@ -129,16 +127,12 @@ export async function restoreBackup(
       users: plan.users.map(({ name }) => name),
       tokens: plan.tokens.length,
       libraries,
-      revisions: Object.fromEntries(revisions),
+      revisions,
     };
   } finally {
     const warning = await login.end();
     if (warning !== null) warn(warning);
   }
-}
-
-async function revisionOf(client: KvorumClient): Promise<number> {
-  return (await withRetries(RETRY_TIMEOUT_MS, () => client.scan({ limit: 1 }))).revision;
 }
 
 /** Finds the keyspaces that hold keys. Throws if the restore could replace one of those keys without `overwrite`. */

@@ -1,10 +1,12 @@
 import type { BackupSummary } from '../../backup/checker.js';
-import { keyspaceIn, type KeyspaceOptions, type SavedKeyspace } from '../../backup/settings.js';
+import { keyspaceIn, type KeyspaceOptions } from '../../backup/settings.js';
 import { isKvorumError } from '../../base/errors/error.js';
 import type { KvorumClient } from '../../client/client.js';
 import { RETRY_TIMEOUT_MS, withRetries } from './retries.js';
 import { parseDatabaseName } from '../../base/databases.js';
-import { revisionsWithin } from '../../base/revision-bump.js';
+import { systemClock } from '../../base/clock.js';
+import { checkClock, revisionFloor } from '../../base/revision-floor.js';
+import { hasLeader } from './collection-support.js';
 import type { BoundOptions } from '../../base/eviction.js';
 
 /** Options that may not fit the replicas, regions or topology of another cluster, in the order in which they are given up. */
@@ -22,9 +24,6 @@ const CLUSTER_BOUND = [
 
 /** The values of the options that a keyspace states only if they deviate. */
 const IMPLIED: KeyspaceOptions = { boundScripts: true };
-
-/** A keyspace of the target. `revision`: the sum of those of its partitions. */
-export type PresentKeyspace = SavedKeyspace & { readonly revision: number };
 
 export type Warn = (warning: string) => void;
 
@@ -161,49 +160,47 @@ export async function alignKeyspace(
 }
 
 /**
- * A revision above any that the keyspace has issued, even after the backup. It grows with the backup's age, so that a
- * second restore starts above the fencing tokens of the first; `bump` replaces the estimate. Null if the keyspace has
- * no fencing tokens, or is the saved one and has kept counting.
+ * The revision from which a keyspace goes on after a restore at the cluster time `nowMs`: the revision floor, and at least
+ * `bump` above the backup. Every partition gets the highest, since the target may spread the keys differently.
  */
 export function revisionAfter(
-  { parts, settings, taken_at_ms: takenMs }: BackupSummary,
+  { parts }: BackupSummary,
   keyspace: string,
-  present: PresentKeyspace | undefined,
-  { bump, nowMs }: { readonly bump: number | undefined; readonly nowMs: number },
-): number | null {
-  const own = parts.filter((part) => part.keyspace === keyspace);
-  const hasLeader = (engine: unknown): boolean => engine !== 'lww' && engine !== 'causal';
-  if (bump === 0 || !hasLeader(own[0]?.engine) || !hasLeader(present?.options['engine'])) return null;
-  const lineage = keyspaceIn(settings, keyspace)?.lineage;
-  // A keyspace is behind its own backup when it was recovered from an older copy of a data directory.
-  const saved = own.reduce((sum, { revision }) => sum + revision, 0);
-  const hasKeptCounting = lineage !== undefined && lineage === present?.lineage && present.revision >= saved;
-  if (bump === undefined && hasKeptCounting) return null;
-  // Every partition gets the highest: the target may spread the keys differently.
-  const highest = Math.max(...own.map(({ revision }) => revision));
-  // The keyspace may come from an earlier file of a chain.
-  const savedMs = Math.min(takenMs, ...own.map((part) => part.taken_at_ms).filter(Number.isFinite));
-  return highest + (bump ?? revisionsWithin(nowMs - savedMs));
+  { bump = 0, nowMs }: { readonly bump: number | undefined; readonly nowMs: number },
+): number {
+  const own = parts.filter((part) => part.keyspace === keyspace && hasLeader(part));
+  const highest = Math.max(0, ...own.map(({ revision }) => revision));
+  return Math.max(revisionFloor(nowMs, highest), highest + bump);
 }
 
-/** Raises a keyspace's revision. Warns and returns false if replicas are down or too old. */
-export async function raiseRevision(
+/** The time by the clocks of the cluster, which are more often right than the operator's. Throws if it is certainly wrong. */
+export async function clusterTimeOf(client: KvorumClient): Promise<number> {
+  const status = await withRetries(RETRY_TIMEOUT_MS, () => client.status());
+  const nowMs = status.cluster_time_ms ?? systemClock.wallMs();
+  checkClock(nowMs, 'the cluster');
+  return nowMs;
+}
+
+/** Raises the revision of each keyspace that has fencing tokens, and returns the new revisions. `names` maps the saved ones. */
+export async function raiseRevisions(
   client: KvorumClient,
-  name: string,
-  revision: number,
-  warn: Warn,
-): Promise<boolean> {
-  try {
-    await withRetries(RETRY_TIMEOUT_MS, () => client.raiseRevision(name, revision));
-    return true;
-  } catch (error) {
-    if (!isKvorumError(error) || (error.code !== 'unsupported_operation' && error.code !== 'route_not_found'))
-      throw error;
-    const why = error.code === 'route_not_found' ? 'The replica runs an older version' : error.message;
-    warn(
-      `The revision of keyspace ${name} was not raised, so fencing tokens may be lower than before the restore. ${why}. ` +
-        'When all replicas run this version, repeat the restore with --no-keys.',
-    );
-    return false;
+  summary: BackupSummary,
+  {
+    bump,
+    isWhole,
+    names,
+  }: { readonly bump: number | undefined; readonly isWhole: boolean; readonly names: ReadonlyMap<string, string> },
+): Promise<Readonly<Record<string, number>>> {
+  const revisions: [string, number][] = [];
+  const savedAs = new Map([...names].map(([saved, name]) => [name, saved]));
+  for (const view of await withRetries(RETRY_TIMEOUT_MS, () => client.keyspaces())) {
+    const { keyspace } = view;
+    // A keyspace that the backup lacks may have been created after it.
+    if (!hasLeader(view) || !(isWhole || savedAs.has(keyspace))) continue;
+    const nowMs = await clusterTimeOf(client);
+    const revision = revisionAfter(summary, savedAs.get(keyspace) ?? keyspace, { bump, nowMs });
+    await withRetries(RETRY_TIMEOUT_MS, () => client.raiseRevision(keyspace, revision));
+    revisions.push([keyspace, revision]);
   }
+  return Object.fromEntries(revisions);
 }

@@ -30,6 +30,7 @@ import { History } from './admission/history.js';
 import { FirstKeyspace } from './legacy/first-keyspace.js';
 import { LapsedPeers } from './legacy/lapsed-peers.js';
 import { ClusterLevel } from './metadata/cluster-level.js';
+import { Floors } from './metadata/floors.js';
 import { Roster } from './members/roster.js';
 import { DeclaredGroups } from './founding/declared/declared-groups.js';
 import { Leadership } from './leaders/leadership.js';
@@ -54,6 +55,8 @@ export interface EventLoop {
   readonly clock: Clock;
   readonly scheduler: Scheduler;
   readonly startedMs: number;
+  /** The cluster time, in milliseconds since 1970. */
+  clusterMs(): number;
   create(group: GroupId, config: KeyspaceConfig, start: MemberStart): AnyMember;
   /** Stops scheduling a member that is stopped or replaced, or could not be created. */
   forget(group: GroupId): void;
@@ -107,6 +110,8 @@ export class ControlPlane {
   readonly #sizeReports: SizeReports;
   readonly #merging: ReadonlySet<string>;
   #tasks: TaskList | null = null;
+  /** Null without a system group. */
+  #floors: Floors | null = null;
   readonly #firstKeyspace: FirstKeyspace;
   readonly #lapsed = new LapsedPeers();
   readonly #history: History;
@@ -271,10 +276,11 @@ export class ControlPlane {
     if (hasSystemGroup) {
       const system = this.repair.open(SYSTEM_GROUP, SYSTEM_CONFIG, start) as RaftMember;
       this.cluster.system = system;
-      this.declared = this.#createDeclared(system);
+      const floors = (this.#floors = new Floors(system, () => loop.clusterMs()));
+      this.declared = this.#createDeclared(system, floors);
       this.declared.open();
       members.set(SYSTEM_GROUP, system);
-      this.system = this.#createSystemGroup(system, this.declared);
+      this.system = this.#createSystemGroup(system, this.declared, floors);
       this.#followDeparture();
     } else {
       for (const { config, group } of groupsOfTopology(topology, () => true))
@@ -336,11 +342,12 @@ export class ControlPlane {
     };
   }
 
-  #createDeclared(system: RaftMember): DeclaredGroups {
+  #createDeclared(system: RaftMember, floors: Floors): DeclaredGroups {
     return new DeclaredGroups({
       ...this.#options,
       ...this.#lifecycle(),
       system,
+      floors,
       admission: this.admission,
       level: this.level,
       isRebuilding: (group) => this.repair.isRebuilding(group),
@@ -350,12 +357,13 @@ export class ControlPlane {
     });
   }
 
-  #createSystemGroup(system: RaftMember, declared: DeclaredGroups): SystemGroup {
+  #createSystemGroup(system: RaftMember, declared: DeclaredGroups, floors: Floors): SystemGroup {
     return new SystemGroup({
       ...this.#options,
       ...this.#lifecycle(),
       system,
       declared,
+      floors,
       clock: this.#loop.clock,
       scheduler: this.#loop.scheduler,
       leadership: this.#leadership,
@@ -408,6 +416,7 @@ export class ControlPlane {
       isVoter: () => this.cluster.ownStatus === 'voter',
       smallestHeapBytes: (group) => this.#smallestHeapBytesIn(group),
       accounts: this.accounts,
+      floorOf: (keyspace) => (this.#floors === null ? 0 : this.#floors.of(keyspace)),
       isArchived: () => this.system?.isArchived === true,
       libraries: () => this.system?.libraries.current ?? NO_LIBRARIES,
     };

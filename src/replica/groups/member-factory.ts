@@ -80,6 +80,8 @@ export interface ControlHost {
   readonly regions: KnownRegions;
   smallestHeapBytes(group: GroupId): number;
   libraries(): Libraries;
+  /** See Floors.of. */
+  floorOf(keyspace: string): number | null;
   /** Whether the cluster has an archive. */
   isArchived(): boolean;
   readonly accounts: Pick<Accounts, 'of'>;
@@ -182,6 +184,7 @@ export class MemberFactory {
       smallestHeapBytes: () => this.#host.smallestHeapBytes(group),
       libraries: () => this.#host.libraries(),
       isArchived: () => group !== this.#host.systemGroup && this.#host.isArchived(),
+      requiredRevision: group === this.#host.systemGroup ? undefined : () => this.#host.floorOf(config.name),
       scriptReplica: this.#options.scriptReplica,
       backlog: this.#options.backlog,
       knowsRuns: (peer: ReplicaId) => peerSupports(transport, peer, PEER_CAPABILITY.runSnapshots),

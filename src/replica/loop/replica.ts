@@ -178,6 +178,7 @@ export class Replica implements ReplicaView {
       clock: this.#clock,
       scheduler: this.#scheduler,
       startedMs: this.#startedMs,
+      clusterMs: () => this.#factory.time.nowMs(),
       create: (group, config, start) => this.#factory.create(group, config, start),
       forget: (group) => this.#turns.forget(group),
       send: (group, message) => this.#send(group, message),

@@ -70,6 +70,12 @@ export function statusOf(keyspace: Keyspace): KeyspaceStatus {
   };
 }
 
+/** The highest revision of a partition that this replica knows of; 0 for a keyspace without fencing tokens. */
+export function knownRevisionOf(keyspace: Keyspace | undefined): number {
+  if (keyspace?.can.order !== true) return 0;
+  return Math.max(...(keyspace.partitions?.groups ?? [keyspace]).map((group) => statusOf(group).revision));
+}
+
 function remoteStatus(partition: RemotePartition): KeyspaceStatus {
   const { group, keys, revision } = partition;
   const engine = nonMemberStatus(partition.engine, partition.leader()?.id ?? null, membershipsOf(partition).latest);

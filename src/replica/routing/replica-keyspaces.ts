@@ -10,6 +10,7 @@ import type { Topology } from '../../config/topology.js';
 import type { Storage } from '../../storage/storage.js';
 import type { Transport } from '../../transport/transport.js';
 import { cachedAtPeers } from './cached-scripts.js';
+import { knownRevisionOf } from './keyspace-admin.js';
 import { MetadataBarrier } from './metadata-barrier.js';
 import { RemotePartition, type Forwarder } from './forwarding/index.js';
 import { identityFrom, IdentityProposer } from '../control/founding/cluster-identity.js';
@@ -171,6 +172,7 @@ export class ReplicaKeyspaces {
         return cachedAtPeers(forwarder, peers, hashes, minRevision);
       },
       keyspace: (name) => this.keyspace(name),
+      knownRevision: (name) => knownRevisionOf(this.keyspace(name)),
       isCurrent,
       ...(clock && { clock }),
       ...(scheduler && { scheduler }),

@@ -3,6 +3,7 @@ import type { Token, User } from '../../../src/access/users.js';
 import { checkedUsers, savedUser } from '../../../src/backup/access.js';
 import type { BackupSummary, PartSummary } from '../../../src/backup/checker.js';
 import { optionsOf, type KeyspaceOptions, type SavedAccess } from '../../../src/backup/settings.js';
+import { revisionFloor } from '../../../src/base/revision-floor.js';
 import { createKeyspace, revisionAfter, savedOptions } from '../../../src/cli/transfer/restore-keyspaces.js';
 import { planUsers, type UserCircumstances } from '../../../src/cli/transfer/restore-users.js';
 import type { KeyspaceView } from '../../../src/client/status.js';
@@ -157,18 +158,15 @@ t.test('revisions go on above all that were given out', async (t) => {
   };
   const old = { taken_at_ms: 1000, parts: [part(0, 70), part(1, 900)] } as unknown as BackupSummary;
   const backup = { ...old, settings: { k: { options: { writeQuorum: 1 }, lineage: 'one' } } };
-  const after = (
-    summary: BackupSummary,
-    nowMs: number,
-    lineage = 'other',
-    bump?: number,
-    revision = 970,
-  ): number | null => revisionAfter(summary, 'k', { options: { engine: 'raft' }, lineage, revision }, { bump, nowMs });
-  t.equal(after(old, 1000), 1_000_000_900);
-  t.equal(after(old, 0), 1_000_000_900, 'a clock that is behind');
-  t.equal(after(backup, 61_000), 1_006_000_900, 'a later restore of the same backup starts higher');
-  t.equal(after(backup, 1000, 'one'), null, 'the same keyspace has kept counting');
-  t.equal(after(backup, 1000, 'one', undefined, 969), 1_000_000_900, 'unless it was rolled back');
-  t.strictSame([after(backup, 1000, 'one', 5), after(backup, 1000, 'other', 0)], [905, null]);
+  const nowMs = Date.UTC(2027, 0);
+  const floor = revisionFloor(nowMs, 0);
+  const after = (summary: BackupSummary, keyspace = 'k', bump?: number): number =>
+    revisionAfter(summary, keyspace, { bump, nowMs });
+  t.strictSame([after(old), after({ ...backup, taken_at_ms: nowMs })], [floor, floor], 'whatever the age');
+  t.equal(after(old, 'created later'), floor);
+  t.strictSame([after(old, 'k', 0), after(old, 'k', 1e15)], [floor, 1e15 + 900]);
+  const ahead = (engine: string) => ({ parts: [{ ...part(0, floor + 7), engine }] }) as unknown as BackupSummary;
+  t.equal(after(ahead('raft')), floor + 7 + 1e9, 'a backup of a cluster whose clocks were ahead');
+  t.equal(after(ahead('lww')), floor, 'the counter of a leaderless keyspace is no fencing token');
   t.strictSame(savedOptions(backup, 'k'), { engine: 'semisync', partitions: 2, writeQuorum: 2 });
 });

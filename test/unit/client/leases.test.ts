@@ -178,7 +178,7 @@ t.test('registrations', async (t) => {
   });
 });
 
-t.test('a recreated keyspace repeats the keys and revisions of leases', { timeout: 120_000 }, async (t) => {
+t.test('a recreated keyspace ends the leases of its predecessor', { timeout: 120_000 }, async (t) => {
   const { kv: admin, nodes, url } = await started(t, {}, ['n1', 'n2', 'n3']);
   const recreate = async (keyspace: string): Promise<void> => {
     await admin.dropKeyspace(keyspace);
@@ -194,11 +194,12 @@ t.test('a recreated keyspace repeats the keys and revisions of leases', { timeou
       using former = connect({ nodes: [url], keyspace, session: false });
       using present = connect({ nodes: [url], keyspace });
       const old = await take(former);
-      const keys = await former.scan();
       await admin.dropKeyspace(keyspace);
       await until('the loss', () => old.lost.aborted);
       await admin.createKeyspace(keyspace);
       await take(present);
+      const keys = await present.scan();
+      t.equal(keys.items.length, 1);
       await old.release();
       t.strictSame(namesOf(await present.scan()), namesOf(keys));
     });
@@ -226,7 +227,7 @@ t.test('a recreated keyspace repeats the keys and revisions of leases', { timeou
     for (const socket of sockets) socket.destroy();
     await recreate(keyspace);
     const next = await present.lock('job', { ttlMs: LONG_MS });
-    t.strictSame([next.key, next.token], [old.key, old.token]);
+    t.ok(next.token > old.token);
     isCut = false;
     await until('the loss', () => old.lost.aborted);
     t.hasStrict(old.lost.reason, { code: 'lock_lost', cause: { code: 'causal_history_lost' } });
@@ -236,16 +237,17 @@ t.test('a recreated keyspace repeats the keys and revisions of leases', { timeou
   });
 
   await t.test('every replica refuses the writes of a lease in another history', async (t) => {
-    const lease = async (): Promise<string> =>
-      String((await post(`${url}/keyspaces/raw/kv/k/lease`, { value: 'v', ttl_ms: LONG_MS }))[1]['history']);
+    const lease = async (): Promise<Readonly<Record<string, unknown>>> =>
+      (await post(`${url}/keyspaces/raw/kv/k/lease`, { value: 'v', ttl_ms: LONG_MS }))[1];
     await admin.createKeyspace('raw');
-    const former = await lease();
+    const former = String((await lease())['history']);
     await recreate('raw');
-    const present = await lease();
+    const { history, revision } = await lease();
+    const present = String(history);
     const later = present.replace(/\d+$/, '999999');
     for (const id of ['n1', 'n2', 'n3']) {
       const root = `${nodes.node(id).endpoints.http}/keyspaces/raw/kv`;
-      const entries = [{ key: 'k', revision: 1, ttl_ms: LONG_MS }];
+      const entries = [{ key: 'k', revision, ttl_ms: LONG_MS }];
       const renew = async (named: string): Promise<unknown> => {
         const [, body] = await post(`${root}/renew`, { entries }, { 'x-kvorum-history': named });
         return body['code'] ?? String(body['results']);

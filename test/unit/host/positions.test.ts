@@ -169,7 +169,7 @@ t.test('a keyspace that is created again refuses the positions of its predecesso
   await t.rejects(next.scan({ cursor: cursor ?? '' }), lost);
   await t.rejects(kv.get('k0'), lost);
   t.equal((await kv.get('k0'))?.value, 'new', 'the session was told, and goes on');
-  t.strictSame(await take(next.watch({ prefix: '', after: '2' }), KEYS.length), all('new'), 'a bare id is taken');
+  t.strictSame(await take(next.watch({ prefix: '', after: '2' }), KEYS.length), all('a'), 'a bare id is taken');
 });
 
 t.test('another cluster refuses positions, although it has reached their revisions', async (t) => {

@@ -3,7 +3,7 @@ import type { ReplicaId } from '../../../base/brand.js';
 import { systemClock, type Clock } from '../../../base/clock.js';
 import { parseDatabaseName } from '../../../base/databases.js';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
-import { PEER_CAPABILITY, type Capability } from '../../../base/releases.js';
+import { PEER_CAPABILITY, RELEASE_0_10, type Capability } from '../../../base/releases.js';
 import { systemScheduler, type Scheduler } from '../../../base/scheduler.js';
 import type { Candidate } from '../../../cluster/planner/types.js';
 import { beforeSwitch, isMerging } from '../../../config/conflicts.js';
@@ -80,6 +80,8 @@ export interface RuntimeKeyspacesOptions {
   /** Generates a unique client session id; random by default. */
   readonly mintClientId?: () => string;
   keyspace(name: string): Keyspace | undefined;
+  /** The highest revision of a partition of the keyspace that this replica knows of. */
+  knownRevision(name: string): number;
   /** Whether the replica is connected and supports runtime keyspaces, or, if given, the capability. */
   isCurrent(replica: ReplicaId, capability?: Capability): boolean;
 }
@@ -125,7 +127,7 @@ export class RuntimeKeyspaces implements SystemControl {
       submit,
       until,
       catchUp: () => this.#catchUp(),
-      older: () => this.#absent(PEER_CAPABILITY.partitionRecovery).filter((id) => options.group.isUp(id)),
+      older: () => this.#absent(PEER_CAPABILITY.revisionFloors).filter((id) => options.group.isUp(id)),
     });
     this.scripts = new LoadedScripts({
       store: options.store,
@@ -182,8 +184,20 @@ export class RuntimeKeyspaces implements SystemControl {
     if (config.maxBytes !== undefined) await this.#requireLevel('maxBytes', EVICTION_LEVEL);
     await this.#record(config, 'created');
     const created = await this.#ready(name);
+    await this.#raiseForOlderLeaders(created);
     await this.#options.awaitPropagation();
     return created;
+  }
+
+  /** A leader of release 0.9 applies a revision floor, but logs none by itself. */
+  async #raiseForOlderLeaders(keyspace: Keyspace): Promise<void> {
+    const { group, replica } = this.#options;
+    const { current } = replica.level;
+    if (current === 0 || current >= RELEASE_0_10.level || !keyspace.can.order || group.floors.of(keyspace.name) === 0)
+      return;
+    await this.#retried(() =>
+      submitOnce(keyspace, { operations: [], minRevision: group.floors.next(keyspace.name, 0) }),
+    );
   }
 
   /** The membership of a new keyspace, and the voters that may hold its partitions. */
@@ -356,7 +370,11 @@ export class RuntimeKeyspaces implements SystemControl {
     const released = this.databases.isEnabled
       ? alterationRemoval(this.#options.group.member.reader, name)
       : [release(record.database)];
-    const noted = (): readonly Operation[] => dropNote(this.#options.group.member.reader, record);
+    const { floors, member } = this.#options.group;
+    const noted = (): readonly Operation[] => [
+      ...dropNote(member.reader, record),
+      floors.ending(name, this.#options.knownRevision(name)),
+    ];
     await this.#change(name, (now) =>
       now?.created === record.created ? [...removal(now), ...released, ...noted()] : null,
     );
@@ -503,30 +521,23 @@ export class RuntimeKeyspaces implements SystemControl {
   }
 
   /** Submits a metadata change in a client session, so that retries after a leader change apply it only once. */
-  async #submit(operations: readonly Operation[], guards?: readonly Guard[]): Promise<CommandResult> {
+  #submit(operations: readonly Operation[], guards?: readonly Guard[]): Promise<CommandResult> {
     const clientId = this.#options.mintClientId?.() ?? randomUUID();
     const command: Command = { operations, ...(guards && { guards }), session: { clientId, seq: 1 } };
+    return this.#retried(() => submitOnce(this.#options.store, command));
+  }
+
+  async #retried(attempt: () => Promise<CommandResult>): Promise<CommandResult> {
     const untilMs = this.#clock.monotonicMs() + READY_MS;
     for (;;) {
       try {
-        return await this.#submitOnce(command);
+        return await attempt();
       } catch (error) {
         const { spec } = toKvorumError(error);
         if (spec.retry === 'never' || this.#clock.monotonicMs() > untilMs) throw error;
       }
       await new Promise<void>((resolve) => this.#scheduler.after(PAUSE_MS, resolve));
     }
-  }
-
-  #submitOnce(command: Command): Promise<CommandResult> {
-    return new Promise((resolve, reject) => {
-      const waiter = {
-        onPut: () => undefined, // Not called: every operation has a condition.
-        onResult: (_token: number, result: CommandResult) => resolve(result),
-        onError: (_token: number, error: KvorumError) => reject(error),
-      };
-      this.#options.store.submit(command, waiter, 0);
-    });
   }
 
   async #ready(name: string): Promise<Keyspace> {
@@ -558,6 +569,17 @@ export class RuntimeKeyspaces implements SystemControl {
       });
     });
   }
+}
+
+function submitOnce(keyspace: Keyspace, command: Command): Promise<CommandResult> {
+  return new Promise((resolve, reject) => {
+    const waiter = {
+      onPut: () => undefined, // Not called: no command is a plain put.
+      onResult: (_token: number, result: CommandResult) => resolve(result),
+      onError: (_token: number, error: KvorumError) => reject(error),
+    };
+    keyspace.submit(command, waiter, 0);
+  });
 }
 
 /** Whether a new group can serve: it has a leader or, if leaderless, has reached another member. */

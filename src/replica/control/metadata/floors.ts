@@ -89,8 +89,8 @@ export class Floors {
     return floorPut(keyspace, this.next(keyspace, known));
   }
 
-  /** Like `raising`, for a name of which no data stays. A program may drop any number of these, so not all are noted. */
-  ending(keyspace: string, known: number): Operation {
+  /** Like `raising`, for a keyspace that ends. A program may drop any number of keyspaces, so not all get a note. */
+  ending(keyspace: string, known = 0): Operation {
     return this.#byName.size < NAMES_MAX || this.#byName.has(keyspace) ? this.raising(keyspace, known) : PAST_UNKNOWN;
   }
 }

@@ -20,6 +20,7 @@ import { DeadReplicas } from '../placement/dead-replicas.js';
 import { DroppedGroups } from './dropped-groups.js';
 import { candidatesOf } from '../placement/first-placement.js';
 import { ChildElections } from '../leaders/child-elections.js';
+import type { Floors } from './floors.js';
 import { GroupNames } from './group-names.js';
 import { LogTails } from '../../groups/ordered/log-tails.js';
 import type { Drop } from '../../system-control.js';
@@ -65,6 +66,7 @@ export const SYSTEM_CONFIG: OrderedKeyspaceConfig = {
 export interface SystemGroupOptions extends Pick<SplitterOptions, 'isLost' | 'onPrepared'> {
   readonly system: RaftMember;
   readonly declared: Pick<DeclaredGroups, 'adopted' | 'check' | 'follow' | 'isUnrecorded'>;
+  readonly floors: Floors;
   readonly self: ReplicaId;
   /** This replica's members; the system group adds and removes entries. */
   readonly members: Map<GroupId, AnyMember>;
@@ -135,6 +137,7 @@ export class SystemGroup {
   readonly tails = new LogTails();
   readonly #options: SystemGroupOptions;
   readonly store: RecordStore;
+  readonly floors: Floors;
   readonly dead: DeadReplicas;
   readonly recovery: PartitionRecovery;
   readonly libraries: AppliedLibraries;
@@ -164,6 +167,7 @@ export class SystemGroup {
   constructor(options: SystemGroupOptions) {
     this.#options = options;
     this.member = options.system;
+    this.floors = options.floors;
     this.databaseLeaders = new DatabaseLeaders(options);
     this.store = new RecordStore(options.system);
     this.libraries = new AppliedLibraries(options.system);
@@ -421,6 +425,7 @@ export class SystemGroup {
     this.merging = new Set(configs.flatMap((config) => (isMerging(config) ? config.name : [])));
     if (this.reconciler.follow()) this.#options.onIntents();
     this.claims = readClaims(this.member.reader);
+    this.floors.follow();
     this.drops = readDrops(this.member.reader);
     this.isArchived = hasArchive(this.member.reader);
     this.databaseLeaders.follow(this.#records);

@@ -21,9 +21,11 @@ export interface RecoveryControlOptions {
   submit(operations: readonly Operation[]): Promise<CommandResult>;
   /** Waits for the condition, with a timeout. */
   until(condition: () => boolean): Promise<void>;
+  /** The highest revision of a partition of the keyspace that this replica knows of. */
+  knownRevision(name: string): number;
   /** Catches up with the cluster metadata. */
   catchUp(): Promise<void>;
-  /** The connected members whose release cannot recover a partition. */
+  /** The connected members whose release cannot recover a partition, or would then repeat its fencing tokens. */
   older(): readonly ReplicaId[];
 }
 
@@ -121,7 +123,8 @@ export class RecoveryControl implements Control {
       const due = plans.filter(({ waitsFor }) => waitsFor.length === 0);
       if (due.length === 0) return plans;
       const next = due.reduce<KeyspaceRecord>((before, plan) => this.#begun(before, plan), record);
-      const { operations } = await this.#options.submit(replacement(record, next));
+      const floor = group.floors.raising(config.name, this.#options.knownRevision(config.name));
+      const { operations } = await this.#options.submit([...replacement(record, next), floor]);
       await this.#options.until(() => current()?.revision !== record.revision);
       if (operations[0]?.status !== 'replaced') continue;
       const isOver = (): boolean =>

@@ -8,6 +8,7 @@ import type { CheckpointMark } from '../../../../storage/storage.js';
 import { unlessDamaged } from '../../world/damaged-reads.js';
 import { Violation, type Observer, type SimProcess } from '../../world/types.js';
 import { mayBeRefused } from '../closed-group.js';
+import { floorIn } from '../logged-floor.js';
 import type { Facts } from './facts.js';
 
 /** Entries between full state comparisons, which are costly because a digest reads every key. */
@@ -22,6 +23,8 @@ interface Applied {
   readonly revision: number;
   /** The number of the entry's commands that may change the state; the others are duplicates. */
   readonly fresh: number;
+  /** The revision to which the entry jumps, or 0. */
+  readonly floor: number;
   digest: string | null;
 }
 
@@ -115,7 +118,15 @@ export class ApplyChecks implements Observer {
         `${id} applies entry ${entry.index} of term ${entry.term}; the one committed there has term ${committed.term}`,
       );
     }
-    const applied: Applied = { term: entry.term, payloadCrc, by: id, revision, fresh, digest: null };
+    const applied: Applied = {
+      term: entry.term,
+      payloadCrc,
+      by: id,
+      revision,
+      fresh,
+      floor: floorIn(entry),
+      digest: null,
+    };
     this.#applied[entry.index] = applied;
     this.#checkEffect(id, entry.index, applied);
   }
@@ -145,7 +156,8 @@ export class ApplyChecks implements Observer {
     // Removing expired keys takes a revision of its own.
     let fresh = hasTime(entry.payload) ? 1 : 0;
     const isCertain = !mayBeRefused(reader, entry.payload);
-    for (const { session } of batch.commands) {
+    for (const { minRevision, session } of batch.commands) {
+      if (minRevision !== undefined) continue;
       if (session === undefined) {
         fresh++;
         continue;
@@ -159,9 +171,9 @@ export class ApplyChecks implements Observer {
   }
 
   /** Checks exactly-once: each effective command takes one revision, so excess revisions are repeated commands. */
-  #checkEffect(id: ReplicaId, index: LogIndex, { revision, fresh }: Applied): void {
+  #checkEffect(id: ReplicaId, index: LogIndex, { revision, fresh, floor }: Applied): void {
     const before = index === 1 ? 0 : this.#applied[index - 1]?.revision;
-    if (before === undefined || revision - before <= fresh) return;
+    if (before === undefined || revision - Math.max(before, floor) <= fresh) return;
     throw new Violation(
       'exactly-once',
       `entry ${index} holds ${fresh} commands that were not applied before; ${id} went from revision ${before} to ` +

@@ -7,6 +7,7 @@ import type { CheckpointMark } from '../../../../storage/storage.js';
 import { unlessDamaged } from '../../world/damaged-reads.js';
 import { Violation, type Observer, type SimProcess } from '../../world/types.js';
 import { mayBeRefused } from '../closed-group.js';
+import { floorIn } from '../logged-floor.js';
 import type { Facts } from './facts.js';
 import { keyOf, type Node } from './histories.js';
 
@@ -114,13 +115,14 @@ export class ApplyChecks implements Observer {
     // Removing expired keys takes a revision of its own.
     let fresh = hasTime(entry.payload) ? 1 : 0;
     const isCertain = !mayBeRefused(reader, entry.payload);
-    for (const { session } of batch.commands) {
+    for (const { minRevision, session } of batch.commands) {
+      if (minRevision !== undefined) continue;
       const key = session === undefined ? null : `${session.seq}/${session.clientId}`;
       if (key !== null && this.#wasApplied(key, node, isCertain)) continue;
       fresh++;
     }
     const before = node.prev === null ? 0 : node.prev.revision;
-    if (before === null || node.revision === null || node.revision - before <= fresh) return;
+    if (before === null || node.revision === null || node.revision - Math.max(before, floorIn(entry)) <= fresh) return;
     throw new Violation(
       'exactly-once',
       `entry ${entry.index} holds ${fresh} commands that were not applied before; ${id} went from revision ${before} to ` +

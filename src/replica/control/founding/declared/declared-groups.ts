@@ -15,6 +15,7 @@ import type { ClusterLevel } from '../../metadata/cluster-level.js';
 import { intentsGuard, leaversOf, readIntents, type Intents } from '../../members/intents.js';
 import type { Reconciler } from '../../members/reconciler.js';
 import { foundingMembership } from '../../members/situation.js';
+import type { Floors } from '../../metadata/floors.js';
 import { RecordStore, submitTo } from '../../metadata/record-store.js';
 import { isSplit, recordOf } from '../../metadata/records.js';
 import { Steps } from '../../metadata/steps.js';
@@ -38,6 +39,7 @@ export interface DeclaredGroupsOptions {
   readonly self: ReplicaId;
   readonly topology: Topology;
   readonly system: RaftMember;
+  readonly floors: Pick<Floors, 'ending'>;
   readonly members: Map<GroupId, AnyMember>;
   readonly storage: Pick<Storage, 'folder' | 'formation' | 'log'>;
   readonly admission: Pick<ClusterAdmission, 'membership' | 'open'>;
@@ -363,7 +365,11 @@ export class DeclaredGroups {
       this.#hasStatedOptions = true;
       return null;
     }
-    return submitTo(system, { operations: [declarationsPut(next)], guards: [intentsGuard(intents)] }).then(
+    // The name may return without its data, or after a keyspace that was created at run time has had it.
+    const floors = next.list
+      .filter(({ keptBy, name }) => keptBy !== undefined && declarationOf(this.#applied, name)?.keptBy === undefined)
+      .map(({ name }) => this.#options.floors.ending(name));
+    return submitTo(system, { operations: [declarationsPut(next), ...floors], guards: [intentsGuard(intents)] }).then(
       ({ operations: [put] }) => (this.#hasStatedOptions ||= put?.status === 'created' || put?.status === 'replaced'),
     );
   }
