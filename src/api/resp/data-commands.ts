@@ -31,6 +31,7 @@ import { timeToLiveOf } from './time-to-live.js';
 import { useHashOf, useHashOfBytes } from '../../kv/eviction/use-sketch.js';
 import { touches } from './metadata.js';
 import { Throttle, type ThrottleWait } from './throttle.js';
+import { WakingWrite } from './waking-write.js';
 
 /** The result of a write that needs no log entry. */
 const NOTHING_DONE: CommandResult = { revision: revision(0), operations: [], error: null, duplicate: false };
@@ -100,6 +101,8 @@ export class DataCommands {
   #blocking: BlockingCall | null = null;
   /** A write since the last read or barrier has named a key for which a client of this replica waits. */
   #mayHaveWoken = false;
+  /** The last such write, until a later write has found the woken clients served. */
+  #waking: WakingWrite | null = null;
   /** True until the blocked clients that the connection's writes have woken are served. */
   #awaitsWoken = false;
   /** The reply slot of the last WATCH; null before the first. */
@@ -161,7 +164,25 @@ export class DataCommands {
     if (command.isReady?.(connection, pending) === false) return 'earlier-replies';
     // A queued server command, such as INFO, can show which clients are blocked.
     if ((connection.transaction?.serverCommands ?? 0) > 0 && this.awaitsWakeUps()) return 'woken-clients';
+    if (this.#waking !== null && this.#isBehindWakeUps(this.#waking, command)) return 'woken-clients';
     return pending > pendingWrites && !this.#followsPendingReads() ? 'pending-reads' : null;
+  }
+
+  #isBehindWakeUps(waking: WakingWrite, command: WriteCommand): boolean {
+    const { replies, server } = this.#connection;
+    const awaited = waking.holds(command, server.blockedCalls, replies.slots);
+    if (awaited === 'others') return false;
+    if (awaited === 'reply' || (awaited === 'moves' && this.awaitsWakeUps())) return true;
+    this.#waking = null;
+    return false;
+  }
+
+  /** Notes the write that gets the next slot, if it names a key for which a client of this replica waits. */
+  #noteWaking(command: WriteCommand, keys: readonly string[]): void {
+    const { keyspace, replies, request, server } = this.#connection;
+    if (!server.blockedCalls.awaits(keyspace, keys)) return;
+    this.#mayHaveWoken = true;
+    this.#waking = new WakingWrite(keyspace, keys, command, request, replies.slots.tail);
   }
 
   /**
@@ -297,7 +318,7 @@ export class DataCommands {
     const refusal =
       (server.redirects ? redirection(connection, [request.byteString(1)]) : null) ?? writeRefusal(connection);
     if (refusal !== null) return replies.refuse(command, refusal, nowMs);
-    if (blockedCalls.size > 0) this.#mayHaveWoken ||= blockedCalls.awaits(keyspace, [request.byteString(1)]);
+    if (blockedCalls.size > 0) this.#noteWaking(command, [request.byteString(1)]);
     const { name } = command;
     const token = replies.open(command, LIGHT_PLAN, nowMs);
     if (keyspace.call?.(name, request, connection, token) === true) return;
@@ -393,7 +414,7 @@ export class DataCommands {
       replies.local(command, nowMs, (out) => plan.answer(out, NOTHING_DONE));
       return;
     }
-    this.#mayHaveWoken ||= connection.server.blockedCalls.awaits(keyspace, keys);
+    this.#noteWaking(command, keys);
     const kept: PendingPlan = { answer: plan.answer, oldValueKey: plan.oldValueKey };
     const token = replies.open(command, kept, nowMs);
     const given = command.coversShard === true ? ownPartitions(connection.server, keyspace) : optionsOf(keyspace);

@@ -4,7 +4,7 @@ import { KvorumError } from '../../../base/errors/error.js';
 import type { KeyString } from '../../../kv/types.js';
 import type { Keyspace } from '../../router.js';
 import { BlockedCall, type BlockingRequest } from './blocked-call.js';
-import { KeyspaceQueues } from './keyspace-queues.js';
+import { KeyspaceQueues, type Unserved, type WakingWrite } from './keyspace-queues.js';
 import { Runtime, type RuntimeOptions } from './runtime.js';
 
 export { TIMED_OUT, type BlockedCall, type BlockingRequest, type Outcome } from './blocked-call.js';
@@ -95,6 +95,19 @@ export class BlockedCalls {
   awaits(keyspace: Keyspace, keys: readonly KeyString[]): boolean {
     const queues = this.#calls.size === 0 ? undefined : this.#keyspaces.get(keyspace);
     return queues !== undefined && keys.some((key) => queues.has(key));
+  }
+
+  /**
+   * Submits the pops that a write will cause right behind it, so that its client's next write need not wait for them.
+   * Returns the calls for which that is not possible, or null.
+   */
+  serveBehind(keyspace: Keyspace, write: WakingWrite): Unserved | null {
+    return this.#keyspaces.get(keyspace)?.serveBehind(write) ?? null;
+  }
+
+  /** True while a woken move is in flight, whose push may wake further calls. */
+  isMoving(keyspace: Keyspace): boolean {
+    return this.#keyspaces.get(keyspace)?.wakeUps.isMoving === true;
   }
 
   /** Calls `then` once the pops of woken calls have ended. Returns false, without calling it, if none is in flight. */

@@ -16,6 +16,18 @@ import { WakeUps } from './wake-ups.js';
 const KEPT_QUEUES_MAX = 10_000;
 const KEPT_ID_BYTES_MAX = 2048;
 
+/** A write that names a key for which calls wait. */
+export interface WakingWrite {
+  readonly keys: readonly KeyString[];
+  /** The number of elements that it adds; null if only its run shows that. */
+  readonly supply: number | null;
+  /** False once it has been applied. */
+  readonly isPending: boolean;
+}
+
+/** The calls that a later write could overtake: only `readers` of a stream, or `takers` of elements too. */
+export type Unserved = 'readers' | 'takers';
+
 /** The wait queues of one keyspace. They outlive its splits, moves and changes of leader. */
 export class KeyspaceQueues implements CallHost {
   readonly runtime: Runtime;
@@ -23,8 +35,8 @@ export class KeyspaceQueues implements CallHost {
   readonly #keyspace: Keyspace;
   readonly #onEnded: (call: BlockedCall) => void;
   readonly #queues = new Map<string, WaitQueue>();
-  /** The number of queues of each key. */
-  readonly #keys = new Map<KeyString, number>();
+  /** The queues of each key. */
+  readonly #keys = new Map<KeyString, Set<WaitQueue>>();
   readonly #stopListening: (() => void) | undefined;
 
   constructor(runtime: Runtime, keyspace: Keyspace, onEnded: (call: BlockedCall) => void) {
@@ -43,6 +55,22 @@ export class KeyspaceQueues implements CallHost {
     return this.#keys.has(key);
   }
 
+  /** See BlockedCalls.serveBehind. */
+  serveBehind({ isPending, keys, supply }: WakingWrite): Unserved | null {
+    const unserved = new Set<Unserved>();
+    for (const queue of keys.flatMap((key) => [...(this.#keys.get(key) ?? [])])) {
+      // A local queue is served in the turn that applies the write. A remote one hears of the write later.
+      if (!isPending && !queue.isRemote) continue;
+      for (const call of queue.nextInLine(supply ?? 1)) {
+        const isOffered = call.demand > 0 && (supply !== null || queue.isRemote) && !this.runtime.isPaused;
+        if (isOffered) call.onOffer(queue);
+        if (call.demand === 0) unserved.add('readers');
+        else if (supply === null || call.hasDestination) unserved.add('takers');
+      }
+    }
+    return unserved.has('takers') ? 'takers' : unserved.has('readers') ? 'readers' : null;
+  }
+
   queueOf(spec: CallSpec, source: Source): WaitQueue {
     const { key } = source;
     const id = `${key.length} ${key}${source.queue}`;
@@ -50,7 +78,7 @@ export class KeyspaceQueues implements CallHost {
     if (queue === undefined) {
       queue = new WaitQueue(this.runtime, this.#keyspace, id, spec, source);
       this.#queues.set(id, queue);
-      this.#keys.set(key, (this.#keys.get(key) ?? 0) + 1);
+      this.#keys.set(key, (this.#keys.get(key) ?? new Set()).add(queue));
     }
     return queue;
   }
@@ -66,9 +94,8 @@ export class KeyspaceQueues implements CallHost {
     const { id, key } = queue;
     queue.close();
     this.#queues.delete(id);
-    const left = (this.#keys.get(key) ?? 1) - 1;
-    if (left === 0) this.#keys.delete(key);
-    else this.#keys.set(key, left);
+    const others = this.#keys.get(key);
+    if (others?.delete(queue) === true && others.size === 0) this.#keys.delete(key);
   }
 
   onWakeUp(call: BlockedCall, isInFlight: boolean): void {

@@ -16,6 +16,8 @@ const ESTIMATE_MS = 1000;
 /** A call, as its queues see it. */
 export interface Queued {
   readonly demand: number;
+  /** True if the call also pushes, and so may wake other calls. */
+  readonly hasDestination: boolean;
   /** True while the call is busy with an attempt, and so takes no offer. */
   readonly isBusy: boolean;
   /** True once the call has found nothing, and waits for a change. */
@@ -170,6 +172,19 @@ export class WaitQueue {
       call.onOffer(this);
       this.#runtime.onProgress();
     }
+  }
+
+  /** The first calls that wait for a change, as many as `supply` elements would serve. */
+  nextInLine(supply: number): readonly Queued[] {
+    const next: Queued[] = [];
+    let left = supply;
+    for (const call of this.#candidates) {
+      if (left <= 0) break;
+      if (call.isBusy || !call.isBlocked) continue;
+      next.push(call);
+      left -= call.demand > 0 ? call.demand : supply; // The readers of a queue are all alike, so one stands for all.
+    }
+    return next;
   }
 
   /** The unclaimed supply in the applied state. */

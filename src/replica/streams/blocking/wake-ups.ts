@@ -32,6 +32,11 @@ export class WakeUps {
     this.#scheduler = scheduler;
   }
 
+  get isMoving(): boolean {
+    for (const { hasDestination } of this.#inFlight.keys()) if (hasDestination) return true;
+    return false;
+  }
+
   begin(call: WokenCall): void {
     this.#inFlight.set(call, ++this.#count);
   }
