@@ -6,25 +6,27 @@ import { randomInt } from 'node:crypto';
 import { KvorumError } from '../../../base/errors/error.js';
 import { globMatcher } from '../../../base/glob.js';
 import { LIMITS } from '../../../base/limits.js';
-import { nextTurn, sleep } from '../../../base/timers.js';
+import { sleep } from '../../../base/timers.js';
 import { keyOfCursor } from '../../../commands/key-iteration.js';
 import { candidates, KEYS_BYTES_MAX, matchingKeys, parseScan, typeOf } from '../../../commands/matching.js';
 import { isError } from '../../../commands/replies.js';
 import { callNamed } from '../../../commands/table.js';
-import type { KeyString, KvReader, ScanOptions, ScanPage } from '../../../kv/types.js';
+import type { KeyString, KvReader, ScanOptions } from '../../../kv/types.js';
 import type { Consistency, Keyspace } from '../../../replica/router.js';
 import { groupsOf, statusOf } from '../../../replica/routing/keyspace-admin.js';
 import { keyspaceOf, type Client } from '../client.js';
 import { checkPattern, pagePerMatch } from '../patterns.js';
 import { errorLine, Refusal } from '../replies.js';
-import { ReplyWriter } from '../reply-writer.js';
+import type { ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
 import { readOf } from '../keyspace-promises.js';
 import { checkRightsKept } from '../rights.js';
 import type { ScanCursors } from '../scan-cursors.js';
 import { readAs } from '../semisync.js';
 import { ownPartitions } from '../shards.js';
-import { readCommand, type Answer, type CommandFacts, type LaterCommand, type RespCommand } from './command.js';
+import { readCommand, type CommandFacts, type LaterCommand, type RespCommand } from './command.js';
+import { findKeys } from './key-listing.js';
+import { pagesOf, SLICE_KEYS, tooManyKeys, type SlicedRead } from './key-slices.js';
 
 /** The most keys that one RANDOMKEY reads. */
 const SAMPLE_KEYS = 5000;
@@ -131,82 +133,8 @@ function randomKey(reader: KvReader): KeyString | null {
   return items.length === 0 ? null : (items[randomInt(items.length)]?.[0] ?? null);
 }
 
-/** Keys per slice, which takes a few milliseconds. Other clients are served between slices. */
-const SLICE_KEYS = 2000;
-/** Bytes of keys that any number of connections may collect at the same time. */
-const SMALL_LISTING_BYTES = 16 * 1024;
-
-function tooManyKeys(why: string): KvorumError {
-  return new KvorumError('request_too_large', `${why}: use SCAN`);
-}
-
-/** Yields the pages of a range, one per turn, until the client disconnects. */
-async function* pagesOf(
-  client: Client,
-  keyspace: Keyspace,
-  consistency: Consistency,
-  range: ScanOptions,
-): AsyncGenerator<ScanPage['items']> {
-  const shard = ownPartitions(client.server, keyspace);
-  const level = keyspace.can.order ? consistency : 'one';
-  for (let start: KeyString | null = range.start; start !== null && !client.closed; await nextTurn()) {
-    const slice: ScanOptions = { ...range, start, expiredMax: SLICE_KEYS };
-    const { items, next }: ScanPage = await readOf(
-      keyspace,
-      level,
-      { ...shard, ...client.sessionIn(keyspace)?.request().options, range: slice, keysOnly: true },
-      (reader) => reader.scan(slice),
-    );
-    checkRightsKept(client);
-    if (items.length === 0 && next === start) throw tooManyKeys('Another replica holds keys that it does not send');
-    yield items;
-    start = next;
-  }
-}
-
-/** Collects the matching keys, or returns null if they exceed `bytesMax`. */
-async function collectKeys(
-  client: Client,
-  keyspace: Keyspace,
-  consistency: Consistency,
-  pattern: string,
-  bytesMax: number,
-): Promise<Answer | null> {
-  const { limit, maxBytes } = pagePerMatch(pattern);
-  const range = { ...candidates(pattern), limit: Math.min(SLICE_KEYS, limit), maxBytes };
-  const matches = globMatcher(pattern);
-  // The keys are encoded immediately, because millions of short strings would fill the heap.
-  const found = new ReplyWriter();
-  let count = 0;
-  let bytes = 0;
-  for await (const items of pagesOf(client, keyspace, consistency, range)) {
-    for (const [key] of items) {
-      if (!matches(key)) continue;
-      bytes += key.length;
-      if (bytes > bytesMax) return null;
-      found.byteString(key);
-      count++;
-    }
-  }
-  return (out) => {
-    out.array(count);
-    out.raw(found.take());
-  };
-}
-
-/** Lists the matching keys. A listing that turns out large is dropped, waits for the semaphore, and starts over. */
-async function findKeys(
-  client: Client,
-  keyspace: Keyspace,
-  consistency: Consistency,
-  pattern: string,
-): Promise<Answer> {
-  const collect = (bytesMax: number): Promise<Answer | null> =>
-    collectKeys(client, keyspace, consistency, pattern, bytesMax);
-  const answer =
-    (await collect(SMALL_LISTING_BYTES)) ?? (await client.server.largeListings.run(() => collect(KEYS_BYTES_MAX)));
-  if (answer === null) throw tooManyKeys(`The keys have more than ${KEYS_BYTES_MAX} bytes`);
-  return answer;
+function slicedRead(client: Client, keyspace: Keyspace, consistency: Consistency): SlicedRead {
+  return { client, keyspace, consistency, partitions: ownPartitions(client.server, keyspace)?.partitions };
 }
 
 /** Whether this replica holds all keys. The number of keys on other replicas is not known before they are read. */
@@ -214,21 +142,18 @@ function isLocal(keyspace: Keyspace): boolean {
   return keyspace.partitions?.arePlaced !== true && groupsOf(keyspace).every(({ isRemote }) => isRemote !== true);
 }
 
-/**
- * KEYS on a large keyspace or with a costly pattern reads in slices, because one pass would block the replica for
- * seconds. The reply is not a snapshot, but has every key that existed throughout.
- */
+/** KEYS on a large keyspace or with a costly pattern reads in slices (key-listing.ts). */
 function keysInSlices(facts: CommandFacts): (client: Client, request: Request) => LaterCommand | null {
   return (client, request) => {
     if (checkPattern(request.byteLength(1)) !== null) return null;
     const pattern = request.byteString(1);
     const keyspace = keyspaceOf(client);
     const atOnce = pagePerMatch(pattern).limit;
-    if (statusOf(keyspace).keys <= atOnce && (isLocal(keyspace) || atOnce >= LIMITS.scanKeys)) return null;
+    if (statusOf(keyspace).keys <= atOnce && isLocal(keyspace)) return null;
     const run: LaterCommand['run'] = () => {
       const consistency = readAs({ keyspace, readOnly: client.readOnly, server: client.server });
       if (consistency instanceof Refusal) return (out) => out.error(consistency.message);
-      return findKeys(client, keyspace, consistency, pattern);
+      return findKeys(slicedRead(client, keyspace, consistency), pattern);
     };
     return { ...facts, kind: 'later', run };
   };
@@ -246,7 +171,7 @@ async function walk(client: Client, keyspace: Keyspace, consistency: Consistency
   let passed: KeyString | null = null;
   let count = 0;
   for (const start of new Set([randomKeys.get(keyspace) ?? '', ''])) {
-    for await (const items of pagesOf(client, keyspace, consistency, { ...range, start })) {
+    for await (const items of pagesOf(slicedRead(client, keyspace, consistency), { ...range, start })) {
       const key = items[steps]?.[0];
       if (key !== undefined) {
         randomKeys.set(keyspace, key);
