@@ -314,14 +314,16 @@ function decodeCall(reader: ByteReader, onProgress?: () => void): CallRequest {
 function decodeGuard(reader: ByteReader): Guard {
   let key = '';
   let condition: Condition | null = null;
+  let unwrittenFrom = 0 as Revision;
   while (!reader.done) {
     const tag = reader.varint();
     if (tag === GUARD.key) key = byteString(reader, LIMITS.keyBytesCeiling);
     else if (tag === GUARD.condition) condition = decodeCondition(nested(reader));
+    else if (tag === GUARD.unwrittenFrom) unwrittenFrom = reader.varint() as Revision;
     else reader.skip(tag);
   }
   if (key === '' || condition === null) throw new DecodeError('a guard without a key or a condition');
-  return { key, condition };
+  return unwrittenFrom === 0 ? { key, condition } : { key, condition, unwrittenFrom };
 }
 
 function add<T>(list: T[], item: T): void {

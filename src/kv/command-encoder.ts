@@ -285,8 +285,9 @@ function callSize({ args, name, noTouch, script, wantsFootprint }: CallRequest):
   return size + fieldSize(script.sha.length) + fieldSize(encodeScriptCaller(script.caller).length);
 }
 
-function guardSize({ condition, key }: Guard): number {
-  return fieldSize(key.length) + fieldSize(conditionSize(condition));
+function guardSize({ condition, key, unwrittenFrom }: Guard): number {
+  const size = fieldSize(key.length) + fieldSize(conditionSize(condition));
+  return unwrittenFrom === undefined ? size : size + 1 + varintSize(unwrittenFrom);
 }
 
 function writeCall(writer: ByteWriter, call: CallRequest, onProgress?: () => void): void {
@@ -316,6 +317,7 @@ function writeGuard(writer: ByteWriter, guard: Guard): void {
   writer.head(GUARD.key, key.length);
   writer.text(key);
   writeCondition(writer, condition, GUARD.condition);
+  if (guard.unwrittenFrom !== undefined) writer.head(GUARD.unwrittenFrom, guard.unwrittenFrom);
 }
 
 function transactionSize({ calls, guards = [], otherwise = [] }: Command, hasLeader: boolean): number {

@@ -41,7 +41,7 @@ export const CALL = {
   wantsFootprint: 0x48,
   toldUs: 0x50,
 } as const;
-export const GUARD = { key: 0x0a, condition: 0x12 } as const;
+export const GUARD = { key: 0x0a, condition: 0x12, unwrittenFrom: 0x18 } as const;
 export const SESSION = { clientId: 0x0a, seq: 0x10 } as const;
 export const OPERATION = {
   kind: 0x08,

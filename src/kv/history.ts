@@ -52,6 +52,8 @@ const FIRST_CAPACITY = 16;
 const CHANGE_BYTES = 128;
 /** Bytes of changes that may accumulate between two calls of `trim`: one request of the largest size. */
 const UNTRIMMED_BYTES_MAX = LIMITS.requestBytes;
+/** The revisions that are searched between two progress reports. */
+const PROGRESS_REVISIONS = 1024;
 /** The most deletions that are listed for a flush of all keys; listing them takes a few milliseconds. */
 export const LISTED_MAX = 10_000;
 
@@ -279,6 +281,21 @@ export class ChangeHistory {
       return this.at(revision).flatMap(({ item, key }) => (item === null && revision === this.flushed ? [] : key));
     const reader = this.#readPut(payload, this.#slotOf(revision) * NUMBERS);
     return [latin1Slice(payload, reader.keyStart, reader.keyEnd)];
+  }
+
+  /**
+   * False if no revision from its own on has written any of the keys. The removal of an expired key is no write. True also
+   * if the history lacks some of those revisions.
+   */
+  mayHaveWritten(keys: ReadonlyMap<KeyString, Revision>, onProgress: () => void): boolean {
+    const from = this.resumeAt(Math.min(...keys.values()));
+    if (from < this.first) return true;
+    for (let revision = from; revision <= this.last; revision++) {
+      if (revision % PROGRESS_REVISIONS === 0) onProgress();
+      const isWatched = (key: KeyString): boolean => revision >= (keys.get(key) ?? Infinity);
+      if (this.keysAt(revision).some(isWatched) && this.at(revision)[0]?.hasExpired !== true) return true;
+    }
+    return false;
   }
 
   #readPut(payload: Uint8Array, at: number): BatchReader {

@@ -131,6 +131,8 @@ export interface Renewal {
 export interface Guard {
   readonly key: KeyString;
   readonly condition: Condition;
+  /** The first revision that must not have written the key. Only the leader that executes the command's calls checks it. */
+  readonly unwrittenFrom?: Revision;
 }
 
 /** One invocation of a Redis command; `name` is in lower case. */

@@ -1,9 +1,12 @@
 import { Buffer } from 'node:buffer';
+import type { Revision } from '../../base/brand.js';
 import { LIMITS } from '../../base/limits.js';
 import type { Share } from '../../base/shares.js';
 import { ADMISSION_LEVEL, callsMax } from '../../kv/feature-level.js';
 import type { CallRequest, Guard, KeyString, KvReader } from '../../kv/types.js';
+import type { ChangeFeed } from '../../replica/change-feed.js';
 import type { Keyspace } from '../../replica/router.js';
+import { MergedReader } from '../../replica/routing/partitioned/merged-reader.js';
 import { heapOfRequest, tooMuchHeap } from './argument-heap.js';
 import { SERVER_ARGUMENTS_MAX, SERVER_COMMANDS_MAX, UNTIL_UPGRADED, type RespLimits } from './limits.js';
 import { needsMemory, writes, type CommandMetadata } from './metadata.js';
@@ -11,7 +14,7 @@ import { QueuedArguments } from './queued-arguments.js';
 import { overShare, Refusal, tooLarge } from './replies.js';
 import type { ReplyWriter } from './reply-writer.js';
 import { Request } from './request.js';
-import type { WatchedKeys, Watcher } from './watched-keys.js';
+import { feedOf, type Observation, type WatchedKeys, type Watcher } from './watched-keys.js';
 import { storableKeys } from '../../commands/table.js';
 
 /** A queued command: a call for the state machine, or a server command that this replica runs. */
@@ -224,6 +227,14 @@ interface WatchContext {
   readonly openMemory: () => Share;
 }
 
+/** A watched key that was absent. */
+interface AbsentKey {
+  /** The revision of its partition at the WATCH. */
+  readonly revision: Revision;
+  readonly feed: ChangeFeed | undefined;
+  readonly observation: Observation;
+}
+
 /** The keys that a connection watches, with their revisions at the time of WATCH. */
 export class Watches implements Watcher {
   /** The number of WATCH requests that were started; `#answered` counts those that succeeded. */
@@ -231,8 +242,7 @@ export class Watches implements Watcher {
   #answered = 0;
   #keyspace: Keyspace | null = null;
   readonly #guards = new Map<KeyString, Guard>();
-  /** Functions that stop observing the watched keys that were absent. */
-  #absent: (() => void)[] = [];
+  readonly #absent = new Map<KeyString, AbsentKey>();
   #isTouched = false;
   #memory: Share | null = null;
 
@@ -258,7 +268,14 @@ export class Watches implements Watcher {
 
   /** True if a watched key was absent. */
   get hasAbsent(): boolean {
-    return this.#absent.length > 0;
+    return this.#absent.size > 0;
+  }
+
+  /** True if this replica has held the partitions of the absent keys since their WATCH. */
+  get isObservedHere(): boolean {
+    const keyspace = this.#keyspace;
+    if (keyspace === null || keyspace.unwritten !== undefined) return true;
+    return [...this.#absent].every(([key, { feed }]) => feed !== undefined && feed === feedOf(keyspace, key));
   }
 
   touch(): void {
@@ -285,7 +302,10 @@ export class Watches implements Watcher {
       const condition =
         revision === undefined ? ({ kind: 'absent' } as const) : ({ kind: 'revision', revision } as const);
       this.#guards.set(key, { key, condition });
-      if (revision === undefined) this.#absent.push(watched.watch(keyspace, key, this));
+      if (revision !== undefined) continue;
+      const part = reader instanceof MergedReader ? reader.parts.get(keyspace.partitions?.of(key) ?? 0) : reader;
+      const observation = watched.watch(keyspace, key, this);
+      this.#absent.set(key, { revision: (part?.revision ?? 0) as Revision, feed: feedOf(keyspace, key), observation });
     }
     return null;
   }
@@ -304,14 +324,18 @@ export class Watches implements Watcher {
 
   /** Returns the guards for EXEC and ends all watches. */
   take(): readonly Guard[] {
-    const guards = [...this.#guards.values()];
+    const guards = [...this.#guards.values()].map((guard) => {
+      const absent = this.#absent.get(guard.key);
+      if (absent === undefined) return guard;
+      return { ...guard, unwrittenFrom: Math.max(absent.revision + 1, absent.observation.next()) as Revision };
+    });
     this.clear();
     return guards;
   }
 
   clear(): void {
-    for (const end of this.#absent) end();
-    this.#absent = [];
+    for (const { observation } of this.#absent.values()) observation.stop();
+    this.#absent.clear();
     this.#memory?.release();
     this.#memory = null;
     this.#isTouched = false;

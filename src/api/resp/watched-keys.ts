@@ -9,6 +9,13 @@ export interface Watcher {
   touch(): void;
 }
 
+/** The observation of one absent key. */
+export interface Observation {
+  /** The first revision of the key's partition that has not been searched here; 0 if the partition is on other replicas. */
+  next(): number;
+  stop(): void;
+}
+
 /** The watched keys of one change feed. */
 class Followed {
   readonly #feed: ChangeFeed;
@@ -21,6 +28,10 @@ class Followed {
     this.#feed = feed;
     this.#next = feed.last + 1;
     this.#end = feed.listen((isReplaced) => this.#onChanged(isReplaced));
+  }
+
+  get next(): number {
+    return this.#next;
   }
 
   add(key: KeyString, watcher: Watcher): void {
@@ -59,34 +70,42 @@ class Followed {
 
 /**
  * Observes the absent keys that clients of this replica watch. A key that is created and deleted again leaves no trace
- * in the state, so only the change feed reveals it.
+ * in the state, so only the history of changes reveals it. The leader searches the revisions that were not seen here.
  */
 export class WatchedKeys {
   readonly #followed = new Map<ChangeFeed, Followed>();
 
-  /** Starts observing a key, and returns the function that stops it. */
-  watch(keyspace: Keyspace, key: KeyString, watcher: Watcher): () => void {
+  watch(keyspace: Keyspace, key: KeyString, watcher: Watcher): Observation {
     const { lineage, unwritten } = keyspace;
     if (unwritten === undefined || lineage === undefined) return this.#follow(keyspace, key, watcher);
     // The groups of a database are opened before they apply its first write.
-    let stop = lineage.listen(() => {
-      if (keyspace.unwritten !== undefined) return;
-      stop();
-      stop = this.#follow(keyspace, key, watcher);
-    });
-    return () => stop();
+    let current: Observation = {
+      next: () => 1,
+      stop: lineage.listen(() => {
+        if (keyspace.unwritten !== undefined) return;
+        current.stop();
+        current = this.#follow(keyspace, key, watcher);
+      }),
+    };
+    return { next: () => current.next(), stop: () => current.stop() };
   }
 
-  #follow({ feed, partitions }: Keyspace, key: KeyString, watcher: Watcher): () => void {
-    const feeds = (partitions?.groups.map((group) => group.feed) ?? [feed]).filter((each) => each !== undefined);
-    for (const each of feeds) {
-      let followed = this.#followed.get(each);
-      if (followed === undefined) this.#followed.set(each, (followed = new Followed(each)));
-      followed.add(key, watcher);
-    }
-    return () => {
-      for (const each of feeds)
-        if (this.#followed.get(each)?.delete(key, watcher) === true) this.#followed.delete(each);
+  #follow(keyspace: Keyspace, key: KeyString, watcher: Watcher): Observation {
+    const feed = feedOf(keyspace, key);
+    if (feed === undefined) return { next: () => 0, stop: () => undefined };
+    const followed = this.#followed.get(feed) ?? new Followed(feed);
+    this.#followed.set(feed, followed);
+    followed.add(key, watcher);
+    return {
+      next: () => followed.next,
+      stop: () => {
+        if (followed.delete(key, watcher)) this.#followed.delete(feed);
+      },
     };
   }
+}
+
+/** The change feed of a key's partition; undefined if that is on other replicas. */
+export function feedOf({ feed, partitions }: Keyspace, key: KeyString): ChangeFeed | undefined {
+  return partitions === undefined ? feed : partitions.groups[partitions.of(key)]?.feed;
 }

@@ -7,7 +7,7 @@ import { partlyDone } from '../../../base/errors/partial.js';
 import type { CallSpec } from '../../../commands/definition.js';
 import { integer, key } from '../../../commands/syntax.js';
 import { callNamed } from '../../../commands/table.js';
-import type { KeyString } from '../../../kv/types.js';
+import type { KeyString, KvReader } from '../../../kv/types.js';
 import { merges, runsCalls } from '../../../replica/capabilities.js';
 import type { Keyspace } from '../../../replica/router.js';
 import { statusOf } from '../../../replica/routing/keyspace-admin.js';
@@ -166,12 +166,25 @@ function writableKeyspaces(client: Client): readonly Keyspace[] {
   ) as readonly Keyspace[];
 }
 
-/** Refuses to flush a keyspace that has keys and cannot be written through this replica. */
-function flushRefusal(keyspace: Keyspace, { server }: Client): Refusal | null {
-  if (statusOf(keyspace).keys === 0) return null;
-  if (runsCalls(keyspace)) return writeRefusal({ keyspace, readOnly: false, server });
-  const why = `the keyspace ${keyspace.name} has keys and no leader. Delete its keys with SCAN and DEL, or use FLUSHDB in the other keyspaces`;
-  return new Refusal(`ERR FLUSHALL cannot empty all keyspaces: ${why}`, 'unsupported_by_engine');
+/** Refuses a FLUSHALL if a keyspace that cannot be written through this replica has keys. */
+export async function flushAllRefusal(client: Client): Promise<Refusal | null> {
+  for (const keyspace of writableKeyspaces(client)) {
+    if (canFlush(client, keyspace) || !(await hasKeys(keyspace))) continue;
+    const why = `the keyspace ${keyspace.name} has keys and no leader. Delete its keys with SCAN and DEL, or use FLUSHDB in the other keyspaces`;
+    return runsCalls(keyspace)
+      ? writeRefusal({ keyspace, readOnly: false, server: client.server })
+      : new Refusal(`ERR FLUSHALL cannot empty all keyspaces: ${why}`, 'unsupported_by_engine');
+  }
+  return null;
+}
+
+/** A semisync follower first applies every acknowledged write. A keyspace that cannot be read is judged by the local count. */
+function hasKeys(keyspace: Keyspace): Promise<boolean> {
+  const look = (reader: KvReader): boolean => reader.size > 0;
+  const read = keyspace.can.writeQuorum
+    ? readOf(keyspace, 'bounded', { here: true }, look)
+    : readOf(keyspace, 'one', {}, look);
+  return read.catch(() => statusOf(keyspace).keys > 0);
 }
 
 async function emptyAll(client: Client, action: string, keyspaces: readonly Keyspace[]): Promise<Answer> {
@@ -210,39 +223,32 @@ function flushAcross(facts: CommandFacts): Across {
     if (!isWellFormedFlush(request)) return null;
     if (keyspaces.every((keyspace) => keyspace === keyspaceOf(client))) return flushMerging(facts)(client, request);
     const run: LaterCommand['run'] = async () => {
-      const skipped = keyspaces.filter((keyspace) => !canFlush(client, keyspace));
-      await Promise.all(skipped.filter(({ can }) => can.writeQuorum).map(catchUp));
-      const refusal = skipped.map((keyspace) => flushRefusal(keyspace, client)).find((why) => why !== null);
-      if (refusal !== undefined) return refused(refusal);
-      return await emptyAll(
-        client,
-        facts.name,
-        keyspaces.filter((keyspace) => !skipped.includes(keyspace)),
-      );
+      const flushed = keyspaces.filter((keyspace) => canFlush(client, keyspace));
+      const refusal = await flushAllRefusal(client);
+      return refusal === null ? await emptyAll(client, facts.name, flushed) : refused(refusal);
     };
     return { ...facts, kind: 'later', run };
   };
 }
 
-/** Makes the key count of a semisync follower include every acknowledged write, unless its leader does not answer. */
-function catchUp(keyspace: Keyspace): Promise<void> {
-  return readOf(keyspace, 'bounded', { here: true }, () => undefined).catch(() => undefined);
-}
-
 /**
  * Completes a FLUSHALL in a transaction or script, whose log entry has emptied only the keyspace `flushed`. It is too late
- * for a refusal, so keyspaces that this replica cannot flush keep their keys. Returns null if there is nothing to do.
+ * for a refusal, so a keyspace that keeps its keys is reported as a partial failure. Returns null if there is nothing to do.
  */
 export function flushOthers(client: Client, flushed: string): Promise<unknown> | null {
-  const others = (): readonly Keyspace[] =>
-    writableKeyspaces(client).filter((keyspace) => keyspace.name !== flushed && canFlush(client, keyspace));
+  const others = (): readonly Keyspace[] => writableKeyspaces(client).filter(({ name }) => name !== flushed);
   const known = beforeFlush(client);
   if (known === null && others().length === 0) return null;
-  return Promise.resolve(known)
-    .then(() => emptyAll(client, 'flushall', others()))
-    .catch((error: unknown) => {
-      throw partlyDone(`The request is committed, and has emptied ${flushed}`, toKvorumError(error));
-    });
+  const complete = async (): Promise<void> => {
+    await known;
+    const flushable = others().filter((keyspace) => canFlush(client, keyspace));
+    const refusal = await flushAllRefusal(client);
+    if (refusal !== null) throw new KvorumError('unsupported_operation', refusal.message.replace(/^[A-Z]+ /, ''));
+    await emptyAll(client, 'flushall', flushable);
+  };
+  return complete().catch((error: unknown) => {
+    throw partlyDone(`The request is committed, and has emptied ${flushed}`, toKvorumError(error));
+  });
 }
 
 /** FLUSHALL must know the databases that other replicas have just created. Without a quorum it empties those known here. */

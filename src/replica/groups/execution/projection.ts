@@ -195,6 +195,16 @@ export class Projection {
     return guards.every(({ condition, key }) => isMet(condition, this.find(key)));
   }
 
+  /** Evaluates the `unwrittenFrom` of guards. Returns null while an unapplied entry changes one of their keys. */
+  areUnwritten(guards: readonly Guard[] = []): boolean | null {
+    const keys = new Map(
+      guards.flatMap(({ key, unwrittenFrom }) => (unwrittenFrom ? [[key, unwrittenFrom] as const] : [])),
+    );
+    if (keys.size === 0) return true;
+    for (const key of keys.keys()) if (this.#inLayers(key) !== undefined) return null;
+    return this.#applied.history?.mayHaveWritten(keys, this.onProgress) === false;
+  }
+
   /** A client may know a revision that the leader has not applied yet, from a follower that has. */
   #isDecidable({ condition, key }: Guard): boolean {
     if (condition.kind !== 'revision' || condition.revision <= this.#applied.revision) return true;

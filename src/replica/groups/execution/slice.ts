@@ -10,7 +10,7 @@ import type { DecodedCommand } from '../../../kv/command-decoder.js';
 import { writeCommand } from '../../../kv/command-encoder.js';
 import { BATCH } from '../../../kv/command-fields.js';
 import { ADMISSION_LEVEL } from '../../../kv/feature-level.js';
-import type { Calls, Command, ScriptMessage } from '../../../kv/types.js';
+import type { Calls, Command, Guard, ScriptMessage } from '../../../kv/types.js';
 import { scriptsFailure } from '../../../lua/index.js';
 import type { StagedRequest } from './disk-admission.js';
 import { Effects, effectsCommand, emptyCommand } from './effects.js';
@@ -117,8 +117,11 @@ export class Slice {
     return true;
   }
 
-  #execute({ guards, otherwise }: DecodedCommand, calls: Calls): boolean {
+  #execute({ guards: given, otherwise }: DecodedCommand, calls: Calls): boolean {
     const projection = this.#projection;
+    const areUnwritten = projection.areUnwritten(given);
+    if (areUnwritten === null) return false;
+    const guards = areUnwritten ? given : given?.slice(0, 1).flatMap(contradictionOf);
     const held = projection.holds(guards);
     if (held === null) return false;
     if (held && !projection.isClosed) {
@@ -211,6 +214,14 @@ export class Slice {
     this.#write(emptyCommand(at));
     return { replies: Array.from({ length: callCount }, () => refusal), published: [] };
   }
+}
+
+/** Guards that no state meets. Members keep histories of different lengths, so the log must not depend on them. */
+function contradictionOf({ key }: Guard): readonly Guard[] {
+  return [
+    { key, condition: { kind: 'absent' } },
+    { key, condition: { kind: 'present' } },
+  ];
 }
 
 function shed(): KvorumError {

@@ -132,8 +132,11 @@ t.test('FLUSHALL in a transaction empties the other keyspaces too, or says that 
     ['SET c 1', OK],
     ...fill,
     ...queue,
-    ['EXEC', `*2\r\n${OK}${OK}`],
-    ...sizes(1, 0),
+    ['EXEC', /^-EXECABORT .*the keyspace likes has keys and no leader/],
+    ...sizes(2, 1),
+    ['SELECT likes', OK],
+    ['DEL c', ':1\r\n'],
+    ['SELECT 0', OK],
   ]);
   (router.keyspace('other') as FakeKeyspace).fault = () => new KvorumError('no_leader');
   await expect([...queue, ['EXEC', /^-UNKNOWN The request is committed, and has emptied default: /]]);
