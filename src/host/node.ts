@@ -12,6 +12,7 @@ import { nextTurn, performance } from '../base/timers.js';
 import { createHttpServer, type HttpServer } from '../api/http/index.js';
 import type { SampleSources } from '../api/http/context.js';
 import { createRespServer, type RespServer } from '../api/resp/index.js';
+import { RespService } from '../api/resp/service.js';
 import { limitReads } from '../commands/read.js';
 import type { KvReader } from '../kv/types.js';
 import { httpUrl } from '../config/address.js';
@@ -168,12 +169,12 @@ async function start(options: NodeOptions, journal: Journal, closers: (() => Pro
   const http = await startHttp(router, config, topology, logger, { journal, requests: () => metrics.requestTotals() });
   if (http !== null) closers.push(() => http.close());
   const blockedCalls = createBlockedCalls(topology, replica, metrics);
-  const resp = await startResp(router, config, topology, logger, { blockedCalls, pubsub });
-  if (resp !== null) closers.push(() => resp.close());
+  const { resp, portless } = await startResp(router, config, topology, logger, { blockedCalls, pubsub });
+  closers.push(async () => (resp ?? portless)?.close());
   metrics.onListening();
   options.standIn?.standFor({ router, http });
   const moves = new Sweeper(router, systemScheduler, logger);
-  const watches = [warnings, space, heap, metrics, certificates, router, reset, moves];
+  const watches = [warnings, space, heap, metrics, certificates, router, reset, moves, portless];
   return new RunningNode({ config, router, replica, http, resp, recovered, topology, clockFile, watches });
 }
 
@@ -303,20 +304,25 @@ function createBlockedCalls({ timing }: Topology, { keepAlive }: Replica, metric
   return calls;
 }
 
+/** A replica without a Redis port may lead, and so needs a service with the settings by which it sends keyspace events. */
 async function startResp(
   router: NodeRouter,
   config: ReplicaConfig,
   topology: Topology,
   logger: Logger,
   shared: { readonly blockedCalls: BlockedCalls; readonly pubsub: PubSub },
-): Promise<RespServer | null> {
-  if (config.redis === null) return null;
+): Promise<{ readonly resp: RespServer | null; readonly portless: RespService | null }> {
+  const settings = redisSettingsOf(topology.redis);
+  if (config.redis === null)
+    return { resp: null, portless: new RespService(router, { host: '', port: 0, logger, settings, ...shared }) };
   const { host, port } = config.redis.listen;
   const tls = router.certificates?.redis ?? null;
   const { connectionsMax, redirect: redirects, redisCluster: isCluster, redisStandalone: isStandalone } = topology.api;
   const api = { connectionsMax, redirects, isCluster, isStandalone, leaderWaitMs: leaderWaitMsOf(topology.timing) };
-  const settings = redisSettingsOf(topology.redis);
-  return createRespServer(router, { host, port, logger, tls, settings, ...shared, ...api });
+  return {
+    resp: await createRespServer(router, { host, port, logger, tls, settings, ...shared, ...api }),
+    portless: null,
+  };
 }
 
 interface Parts {

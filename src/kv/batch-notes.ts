@@ -42,13 +42,25 @@ export function scriptTimeIn(batch: Uint8Array): number {
  *   message: varint 2 * length of the channel, + 1 for a shard channel | channel | varint length | payload
  */
 export function encodeMessages(messages: readonly ScriptMessage[], writer: ByteWriter): Uint8Array {
-  for (const { channel, kind, payload } of messages) {
-    writer.varint(2 * channel.length + Number(kind === 'shard'));
-    writer.text(channel);
-    writer.varint(payload.length);
-    writer.bytes(payload, 0, payload.length);
-  }
+  for (const message of messages) writeMessage(message, writer);
   return writer.take();
+}
+
+export function writeMessage({ channel, kind, payload }: ScriptMessage, writer: ByteWriter): void {
+  writer.varint(2 * channel.length + Number(kind === 'shard'));
+  writer.text(channel);
+  writer.varint(payload.length);
+  writer.bytes(payload, 0, payload.length);
+}
+
+/** The number of encoded messages. Throws DecodeError. */
+export function countMessages(bytes: Uint8Array): number {
+  let count = 0;
+  for (const reader = new ByteReader(bytes); !reader.done; count++) {
+    reader.take(Math.floor(reader.varint() / 2));
+    reader.take(reader.varint());
+  }
+  return count;
 }
 
 /** Decodes the messages of a log entry. Their payloads are views of `bytes`. Throws DecodeError. */

@@ -26,8 +26,6 @@ export interface ChangeFeed {
   at(revision: Revision): readonly Change[];
   /** Returns the command that caused a revision; null for a plain put, for expiry, or if causes are not recorded. */
   causeOf(revision: Revision): Cause | null;
-  /** Starts recording the cause of each revision. */
-  keepCauses(): void;
   /**
    * Calls `onChanged` once per turn that applied something, when its writes are answered, and returns a function that
    * unsubscribes. The feed then holds all changes of the turn, unless one command deleted too many keys, in which case

@@ -68,6 +68,7 @@ const REMOVED_PER_COMMAND = 2;
 export type ProjectionBase = Readonly<
   Pick<KvState, 'closed' | 'level' | 'revision' | 'scanAt' | 'size' | 'timeMs' | 'useAt'> & {
     elements: Pick<KvState['elements'], 'get' | 'scan'>;
+    history?: KvState['history'];
     isImporting?: boolean;
     downtimeMs?: number | undefined;
   }
@@ -252,6 +253,10 @@ export class KvStateMachine {
   #run(command: DecodedCommand, wantsReplies: boolean): CommandResult | CommandFailure {
     const { calls, guards, operations, otherwise, session } = command;
     const readBytesMax = session === null ? Number.POSITIVE_INFINITY : LIMITS.sessionResultBytes;
+    const { history } = this.#state;
+    // A large flush drops the history, so its owner first reads the keyspace events of the earlier commands.
+    if (history?.keepsCauses === true && calls?.list.some(({ name }) => name.startsWith('flush')) === true)
+      history.onCrowded();
     const held = guards?.every(({ condition, key }) => isMet(condition, this.#state.find(key)));
     const result =
       calls === undefined || held === false

@@ -109,8 +109,7 @@ export class ReplyQueue {
   readonly #scratch: ReplyWriter;
   #isEncoding = false;
   /** The messages that the client has published to itself while a reply is encoded, and their bytes. They follow that reply. */
-  #ownMessages: Uint8Array[] = [];
-  #ownMessageBytes = 0;
+  #ownMessages: ReplyWriter | null = null;
 
   constructor(owner: Owner, query: QueryBuffer, wordError?: (message: string) => string) {
     this.#owner = owner;
@@ -129,14 +128,13 @@ export class ReplyQueue {
 
   /** The bytes of replies and messages that the socket does not have yet. */
   get unsentBytes(): number {
-    return this.out.length + this.#ownMessageBytes;
+    return this.out.length + (this.#ownMessages?.length ?? 0);
   }
 
   /** Writes a pushed message between two replies. */
   push(bytes: Uint8Array): void {
     if (!this.#isEncoding) return this.out.raw(bytes);
-    this.#ownMessages.push(bytes);
-    this.#ownMessageBytes += bytes.length;
+    (this.#ownMessages ??= new ReplyWriter()).raw(bytes);
   }
 
   /** Makes pushed messages wait for the next reply, or for `endReply`. */
@@ -146,10 +144,9 @@ export class ReplyQueue {
 
   endReply(): void {
     this.#isEncoding = false;
-    if (this.#ownMessageBytes === 0) return;
-    for (const bytes of this.#ownMessages) this.out.raw(bytes);
-    this.#ownMessages = [];
-    this.#ownMessageBytes = 0;
+    if (this.#ownMessages === null) return;
+    this.out.raw(this.#ownMessages.take());
+    this.#ownMessages = null;
   }
 
   /** An estimate of the heap that the commands in the slots take. */

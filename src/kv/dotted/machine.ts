@@ -29,6 +29,7 @@ import { DottedState, type ChangeListener } from './state.js';
 import type {
   AppliedBatch,
   ChangeObserver,
+  ItemWrite,
   DottedOptions,
   DottedStateMachine,
   ItemSource,
@@ -195,7 +196,9 @@ export class DottedKv implements DottedStateMachine {
         if (valueStamps(before) === valueStamps(after)) return; // Only tombstones or indexes change.
         const stamp =
           this.#taking === null ? undefined : { counter: this.#taking.counter, origin: this.#taking.write.origin };
-        observer.onItem(key, presenceOf(before, state.nowMs), stamp);
+        const presence = presenceOf(before, state.nowMs);
+        observer.onItem(key, presence, stamp);
+        observer.onWrite?.(key, presence, this.#taking && itemWriteOf(this.#taking, after), before?.expiresAtMs ?? 0);
       },
     };
     if (this.#itemListener !== null) state.listeners.add(this.#itemListener);
@@ -517,6 +520,14 @@ export class DottedKv implements DottedStateMachine {
 function presenceOf(item: DottedItem | null, nowMs: number): Presence {
   if (item === null || !hasValue(item)) return 'absent';
   return readable(item, nowMs) === null ? 'expired' : 'present';
+}
+
+function itemWriteOf(
+  { counter, expiresAtMs, source, write: { origin } }: Version,
+  after: DottedItem | null,
+): ItemWrite {
+  if (source !== DELETED) return { counter, origin, kind: expiresAtMs === 0 ? 'put' : 'expiring put' };
+  return { counter, origin, kind: after !== null && hasValue(after) ? 'sibling' : 'delete' };
 }
 
 /** Identifies the values of an item. */

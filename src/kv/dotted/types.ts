@@ -131,12 +131,20 @@ export interface DottedStateMachine {
 
 export type Presence = 'absent' | 'expired' | 'present';
 
+/** A write that has changed the values of a plain item. */
+export interface ItemWrite extends Timestamp {
+  /** `sibling` is a deletion that concurrent values have survived. */
+  readonly kind: 'delete' | 'expiring put' | 'put' | 'sibling';
+}
+
 /** Follows the changes of a state, for watches and keyspace events. */
 export interface ChangeObserver {
   /** Called after each command of a merge batch, and without events after a full sync. */
   onCommand(keys: Iterable<KeyString>, events: readonly KeyNotice[] | null, stamp?: Timestamp): void;
   /** Called before a plain item is written or collected. A merging keyspace has such items from before its switch. */
   onItem(key: KeyString, before: Presence, stamp?: Timestamp): void;
+  /** Called after `onItem`, except in a full sync. `write` is null if the item, with that deadline, is removed without one. */
+  onWrite?(key: KeyString, before: Presence, write: ItemWrite | null, deadlineMs: number): void;
   /** Called when a reader looks up a key of which some data expires, with the next such time. */
   readonly onExpiring?: ((key: KeyString, deadlineMs: number) => void) | undefined;
   /** Called after a full sync whose changes are not reported, and for a write that damage keeps from being applied. */

@@ -23,7 +23,6 @@ const NO_CHANGES: ChangeFeed = {
   last: revision(0),
   at: () => [],
   causeOf: () => null,
-  keepCauses: () => undefined,
   listen: () => () => undefined,
 };
 

@@ -97,9 +97,9 @@ for (const layout of LAYOUTS) {
 
     const finish = await emptyMembers(cluster, id);
     t.matchStrict(await watch.text(), /watch_ended/);
-    t.equal(await subscriber.untilClosed(), '', 'a subscriber learns of the gap in the events');
     // A write reveals the new leaders. Once SENTINEL is in use, that news disconnects the clients of a demoted master.
     for (const name of NAMES) await cluster.ask(id, 'PUT', `/keyspaces/${name}/kv/a`, { value: 'a' });
+    t.matchStrict(await subscriber.reply(), /__keyspace@0__:a\r\n\$3\r\nset/, 'a subscriber hears the peers');
     for (const name of NAMES) await checkData(t, cluster, id, name);
     for (const path of [...ADMIN_PATHS, ...MORE_ADMIN_PATHS.map((name) => `admin/${name}`)]) {
       const { status, text } = await cluster.ask(id, 'GET', `/${path}`);

@@ -5,7 +5,7 @@
 import { Buffer } from 'node:buffer';
 import t, { type Test } from 'tap';
 import { latin1ToBytes } from '../../../native-like/bytes/index.js';
-import { eventsOf } from '../../../src/api/resp/notifications.js';
+import { eventsOf } from '../../../src/commands/events.js';
 import type { Revision } from '../../../src/base/brand.js';
 import { createPrng, type Prng } from '../../../src/base/prng.js';
 import { FALLBACKS } from '../../../src/commands/fallbacks.js';

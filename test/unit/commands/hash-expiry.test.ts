@@ -1,6 +1,6 @@
 import { deepStrictEqual, ok } from 'node:assert/strict';
 import t from 'tap';
-import { eventsOf } from '../../../src/api/resp/notifications.js';
+import { eventsOf } from '../../../src/commands/events.js';
 import { createPrng } from '../../../src/base/prng.js';
 import { limitsOf } from '../../../src/commands/budget.js';
 import { loadCall, readChunkCall, readChunkOf, type ReadChunk } from '../../../src/commands/chunks.js';

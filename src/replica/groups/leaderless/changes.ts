@@ -5,13 +5,14 @@ import type { Clock } from '../../../base/clock.js';
 import { EVENT } from '../../../commands/values.js';
 import { copyOfValue } from '../../../kv/byte-writer.js';
 import { collectionLength, summaryOfLength } from '../../../kv/collections/header.js';
-import type { ChangeObserver, Presence } from '../../../kv/dotted/types.js';
+import type { ChangeObserver, ItemWrite, Presence } from '../../../kv/dotted/types.js';
 import { EXPIRED_EVENT, type Cause, type Change } from '../../../kv/history.js';
 import { isMergeBatch } from '../../../kv/merged/effects.js';
 import type { Item, KeyEvent, KeyNotice, KeyString, KvReader } from '../../../kv/types.js';
 import { notifyListeners, type ChangeFeed } from '../../change-feed.js';
 import { asReadError } from '../../damage-errors.js';
 import type { Timestamp } from '../../../base/dot.js';
+import type { LeaderlessEvents } from './events.js';
 import { LeaderlessKeyFeed } from './key-feed.js';
 
 /** The least history per partition, and all that a new group keeps for a watch that began before its creation. */
@@ -29,11 +30,15 @@ const WRITTEN: Readonly<Record<string, KeyEvent>> = {
   zset: { type: 'z', name: 'zadd' },
 };
 
+const EXPIRED = { hasExpired: true } as const;
+
 export interface LocalChangesOptions {
   readonly identity: Term;
   readonly bytesMax: number;
   /** Whether the member has applied no write yet. */
   readonly beginsEmpty: boolean;
+  /** Absent without pub/sub. */
+  readonly events?: LeaderlessEvents | undefined;
   merges(): boolean;
   nowMs(): number;
   reader(): Pick<KvReader, 'get'>;
@@ -68,6 +73,10 @@ export class LocalChanges implements ChangeFeed, ChangeObserver {
   /** Whether a listener came while the member did not merge. The feed is silent until it does. */
   #awaitsMerging = false;
   #isRecording = false;
+  /** Set while keyspace events are wanted. */
+  #events: LeaderlessEvents | undefined;
+  /** The plain items that a full sync has changed, until its `onCommand`. */
+  readonly #synced = new Map<KeyString, Presence>();
 
   constructor(options: LocalChangesOptions) {
     const { beginsEmpty, identity } = options;
@@ -84,7 +93,20 @@ export class LocalChanges implements ChangeFeed, ChangeObserver {
 
   #setRecording(isRecording: boolean): void {
     this.#isRecording = isRecording;
-    this.#options.observe(isRecording || this.keys.isObserved ? this : null);
+    this.#options.observe(isRecording || this.keys.isObserved || this.#events !== undefined ? this : null);
+  }
+
+  #followEvents(): void {
+    const { events } = this.#options;
+    const wanted = events?.areWanted === true ? events : undefined;
+    if (wanted === this.#events) return;
+    this.#events = wanted;
+    this.#setRecording(this.#isRecording);
+  }
+
+  onWrite(key: KeyString, before: Presence, write: ItemWrite | null, deadlineMs: number): void {
+    this.#synced.delete(key);
+    this.#events?.onWrite(key, before, write, deadlineMs);
   }
 
   get onExpiring(): ChangeObserver['onExpiring'] {
@@ -103,9 +125,6 @@ export class LocalChanges implements ChangeFeed, ChangeObserver {
     return assertDefined(this.#revisions.get(revision), 'the revision is retained');
   }
 
-  /** Merge batches carry their events, so causes are always kept. */
-  keepCauses(): void {}
-
   listen(onChanged: (isReplaced: boolean) => void): () => void {
     const listener = (isReplaced: boolean): void => onChanged(isReplaced); // The wrapper lets one function listen twice.
     if (this.#listeners.size === 0) this.#announced = this.last;
@@ -116,6 +135,7 @@ export class LocalChanges implements ChangeFeed, ChangeObserver {
   }
 
   beforeBatch(payload: Uint8Array): void {
+    this.#followEvents();
     if (this.#awaitsMerging) this.#beginIf(isMergeBatch(payload) || this.#options.merges());
   }
 
@@ -126,6 +146,7 @@ export class LocalChanges implements ChangeFeed, ChangeObserver {
 
   onItem(key: KeyString, before: Presence, stamp?: Timestamp): void {
     this.keys.onKey(key, stamp);
+    if (this.#events !== undefined && stamp === undefined) this.#synced.set(key, before);
     if (this.#isRecording && !this.#items.has(key)) this.#items.set(key, before);
   }
 
@@ -133,6 +154,8 @@ export class LocalChanges implements ChangeFeed, ChangeObserver {
     const changed = new Set(keys);
     for (const [, key] of events ?? []) changed.add(key); // Deleting a plain item may change no merged key.
     for (const key of changed) this.keys.onKey(key, stamp);
+    if (events === null || stamp === undefined) this.#publishSynced(changed);
+    else this.#events?.onCommand(events, stamp);
     if (!this.#isRecording) return;
     for (const key of changed) this.#items.delete(key);
     const expired = new Set(events?.flatMap(([{ name }, key]) => (name === EXPIRED_EVENT.name ? [key] : [])));
@@ -140,14 +163,35 @@ export class LocalChanges implements ChangeFeed, ChangeObserver {
     if (this.#bytes > 2 * this.#bytesMax) this.#notify();
   }
 
+  /** The commands behind a full sync are unknown, so each key gets the event that its state suggests. */
+  #publishSynced(merged: ReadonlySet<KeyString>): void {
+    if (this.#events === undefined) return;
+    const reader = this.#options.reader();
+    try {
+      const events = [...new Set([...this.#synced.keys(), ...merged])].flatMap((key) => {
+        const [item = null, before] = [reader.get(key), this.#synced.get(key)];
+        return item === null && before === 'absent'
+          ? []
+          : [noticeOf({ key, item, ...(before === 'expired' && EXPIRED) })];
+      });
+      this.#events.onSynced(events);
+    } catch (error) {
+      asReadError(error);
+      this.#events.onGap();
+    }
+    this.#synced.clear();
+  }
+
   onGap(): void {
     this.keys.onGap();
+    this.#events?.onGap();
     if (this.#isRecording) this.#skip();
   }
 
   /** Notifies the listeners and trims the history. Called once per turn, and after a garbage collection. */
   announce(): void {
     this.keys.report();
+    this.#followEvents();
     if (this.#awaitsMerging) this.#beginIf(this.#options.merges());
     if (this.#items.size > 0) {
       this.#record(this.#items.keys(), null, (key) => this.#items.get(key) ?? 'absent');
@@ -166,7 +210,7 @@ export class LocalChanges implements ChangeFeed, ChangeObserver {
         const item = retained(reader.get(key));
         const was = item === null ? before(key) : 'present';
         if (was === 'absent') continue;
-        changes.push({ key, revision, item, ...(was === 'expired' && { hasExpired: true }) });
+        changes.push({ key, revision, item, ...(was === 'expired' && EXPIRED) });
         bytes += CHANGE_BYTES + key.length + (item?.end ?? 0);
         if (bytes > REVISION_BYTES_MAX) return this.#skip();
       }
@@ -216,7 +260,7 @@ function retained(item: Item | undefined): Item | null {
   return { ...item, source, start: 0, end: source.length };
 }
 
-function noticeOf({ hasExpired, item, key }: Change): KeyNotice {
+function noticeOf({ hasExpired, item, key }: Omit<Change, 'revision'>): KeyNotice {
   if (item === null) return [hasExpired === true ? EXPIRED_EVENT : EVENT.del, key];
   return [WRITTEN[item.type ?? 'string'] ?? EVENT.set, key];
 }

@@ -1,4 +1,11 @@
-import { originOf, type GroupId, type LogIndex, type OriginId, type ReplicaId } from '../../../base/brand.js';
+import {
+  originOf,
+  sharedGroupId,
+  type GroupId,
+  type LogIndex,
+  type OriginId,
+  type ReplicaId,
+} from '../../../base/brand.js';
 import { assert, unreachable } from '../../../base/assert.js';
 import { covers, type Dot } from '../../../base/dot.js';
 import { KvorumError } from '../../../base/errors/error.js';
@@ -25,6 +32,7 @@ import type { ClusterTime } from './cluster-time.js';
 import { TombstoneCollector } from './collection.js';
 import { BoundedReads } from './bounded-reads.js';
 import { feedIdentity, LocalChanges } from './changes.js';
+import { LeaderlessEvents } from './events.js';
 import { Intake } from './delivery-window.js';
 import { batchBytes } from './full-sync-join.js';
 import { Digests } from './digests.js';
@@ -185,13 +193,23 @@ export class LeaderlessMember implements GroupMember {
   }
 
   #createFeed(): LocalChanges {
-    const { clock, historyBytes, retainBytes } = this.#options;
+    const { backlog, clock, historyBytes, retainBytes, self } = this.#options;
+    const nowMs = (): number => this.#options.time.nowMs();
     return new LocalChanges({
+      events:
+        backlog &&
+        new LeaderlessEvents({
+          group: sharedGroupId(this.group),
+          outlet: backlog.events,
+          origin: () => this.#core.origin,
+          isFirstMember: () => !this.#removed && this.#core.members.every((id) => id >= self),
+          nowMs,
+        }),
       identity: feedIdentity(this.group, this.#core.origin, clock),
       bytesMax: historyBytes ?? retainBytes,
       beginsEmpty: this.#kv.counter === 0,
       merges: () => this.merges,
-      nowMs: () => this.#options.time.nowMs(),
+      nowMs,
       reader: () => this.reader,
       observe: (observer) => this.#kv.observe(observer),
     });

@@ -73,8 +73,9 @@ export class AppliedChanges implements ChangeFeed {
     return this.#history.causeOf(revision);
   }
 
-  keepCauses(): void {
-    this.#history.keepsCauses = true;
+  /** Starts or stops recording the cause of each revision. */
+  keepCauses(isOn: boolean): void {
+    this.#history.keepsCauses = isOn;
   }
 
   listen(onChanged: (isReplaced: boolean) => void, isUrgent = false): () => void {

@@ -65,7 +65,7 @@ export interface OrderedWritesOptions extends WritesOptions {
   readonly stats: MemberStats;
   readonly time: Pick<TimeEntries, 'isReady' | 'isWanted'>;
   readonly executor: Pick<Executor, 'passes' | 'propose' | 'takeReceipt'>;
-  readonly publisher?: Pick<EntryPublisher, 'onBatch'> | null;
+  readonly publisher?: Pick<EntryPublisher, 'isOwn' | 'onBatch'> | null;
   /** Sends heartbeats while a large command is encoded. */
   readonly keepAlive?: () => void;
   /** Hands a proposal to the engine and schedules a turn. */
@@ -127,8 +127,9 @@ export abstract class OrderedWrites extends Writes {
   }
 
   protected override encode(command: Command, builder: BatchBuilder): void {
-    const { calls } = command;
-    if (!needsLeader(calls) || this.#options.executor.passes(calls))
+    const { calls, guards } = command;
+    const searches = guards?.some(({ unwrittenFrom }) => unwrittenFrom !== undefined) === true;
+    if (!needsLeader(calls) || (!searches && this.#options.executor.passes(calls)))
       return builder.addCommand(withoutScriptRequests(command));
     builder.addCommand({ ...command, calls: withoutSentSources(calls, this.#sources) }, this.#options.keepAlive);
     this.#needsLeader = true;
@@ -175,8 +176,9 @@ export abstract class OrderedWrites extends Writes {
    * has timed out.
    */
   protected applyCommands(entry: Entry, kv: KvStateMachine, mine: WriteBatch | null): void {
-    if (mine !== null) return this.#applyBatch(entry, entry.payload, kv, mine);
     const { executor, publisher } = this.#options;
+    if (publisher) publisher.isOwn = mine !== null;
+    if (mine !== null) return this.#applyBatch(entry, entry.payload, kv, mine);
     const payload = uncompressBatch(entry.payload);
     const receipt =
       this.#lastTicket === 0
@@ -184,7 +186,8 @@ export abstract class OrderedWrites extends Writes {
         : (executor.takeReceipt(entry) ?? (this.table.size > 0 ? this.#receiptIn(payload, kv) : null));
     const batch = receipt === null ? undefined : this.table.proposedAs(receipt.ticket);
     const isOwn = batch !== undefined;
-    this.#hasMessages = publisher?.onBatch(entry, payload, isOwn) === true && isOwn;
+    if (publisher) publisher.isOwn = isOwn;
+    this.#hasMessages = publisher?.onBatch(entry, payload) === true && isOwn;
     if (receipt === null || batch === undefined) this.#applyBatch(entry, payload, kv, null);
     else this.#applyEffects(entry, payload, kv, batch, receipt);
   }

@@ -232,7 +232,10 @@ export class MemberParts<Extra extends object> {
       backlog,
       time: this.time,
       agreed: agreedTime ?? ownTime(clock),
+      feed: this.feed,
       isCaughtUp: () => this.catchUp.caughtUp,
+      hasCaughtUp: () => this.catchUp.hasCaughtUp,
+      leads: () => this.#hooks.core()?.role === 'leader',
       executedTerm: () => this.executor.executedTerm,
       term: () => this.#hooks.core()?.term ?? this.applied.term,
     });
@@ -302,8 +305,10 @@ export class MemberParts<Extra extends object> {
   }
 
   #createTime(options: OrderedMemberOptions): TimeEntries {
-    const { agreedTime, clock, self } = options;
+    const { agreedTime, backlog, clock, self } = options;
+    const group = sharedGroupId(options.group);
     const time = new TimeEntries({
+      hasListeners: () => backlog?.events.wants(group) === true,
       self,
       clock,
       agreed: agreedTime ?? ownTime(clock),

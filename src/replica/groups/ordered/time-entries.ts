@@ -22,6 +22,8 @@ export interface TimeEntriesOptions
   extends GroupTimeOptions, Pick<DowntimeOptions, 'isStalled' | 'refusesRenewals' | 'tickGapMs'> {
   readonly self: ReplicaId;
   readonly isArchived?: (() => boolean) | undefined;
+  /** True while keyspace events are published, whose age follows from the timestamp. */
+  readonly hasListeners?: () => boolean;
   leads(): boolean;
   /** True if batches may have a lead. */
   logsLead(): boolean;
@@ -121,12 +123,17 @@ export class TimeEntries {
 
   /** Passes the batch to `propose`, with a timestamp if this member leads and the group needs one. */
   stamp(payload: Uint8Array, propose: (stamped: Uint8Array) => void): void {
-    if ((!hasTime(payload) && !this.isUsed) || !this.#options.leads()) propose(payload);
+    if ((!hasTime(payload) && !this.isUsed && !this.#datesEvents) || !this.#options.leads()) propose(payload);
     else
       this.#stamp(({ lag, leadMs, timeMs }) => {
         const timed = withTime(payload, timeMs, lag);
         propose(leadMs > 0 ? withLead(timed, leadMs) : timed);
       });
+  }
+
+  /** True if a batch that needs no time gets one for its keyspace events. No batch is held back for that. */
+  get #datesEvents(): boolean {
+    return this.#options.hasListeners?.() === true && this.#options.hasAppliedLog() && !this.#time.awaitsVerdict;
   }
 
   /**

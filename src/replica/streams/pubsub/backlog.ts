@@ -1,24 +1,31 @@
+import type { ReplicaId } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
-import { decodeMessages } from '../../../kv/batch-notes.js';
-import type { Backlog, CommittedMessages } from '../../committed-messages.js';
+import { countMessages, decodeMessages } from '../../../kv/batch-notes.js';
+import type { Backlog, CommittedMessages, EventOutlet } from '../../committed-messages.js';
 import type { MessagePosition, PublishedBody } from './codec.js';
 
 /** For how long messages are kept: longer than an election takes. */
 export const BACKLOG_MS = 30_000;
-/** The memory of all kept entries: seconds of messages at the highest rate, while a leader is only milliseconds behind. */
+/** The cost of all kept entries: a second of messages at the highest rate, while a leader is only milliseconds behind. */
 const BACKLOG_BYTES = 8 * 1024 * 1024;
 const ENTRY_BYTES = 400;
+/** What a message takes in a peer's send queue besides its channel and payload. */
+const MESSAGE_BYTES = 80;
 /**
  * How far an age may be wrong because clocks differ. While the leader lives, a copy is given this benefit: the copy may
  * arrive first, and a subscription that it skips does not get the leader's message either.
  */
 const AGE_ERROR_MS = 500;
 
-/** Who gets a message: `all`, those that can recognize a second copy, or only the clients of this replica. */
-export type Audience = 'all' | 'deduplicating' | 'local';
+/**
+ * Who gets a message: `all`, those that can recognize a second copy, only the clients of this replica, or only those
+ * of one peer.
+ */
+export type Audience = 'all' | 'deduplicating' | 'local' | { readonly peer: ReplicaId };
 
 export interface BacklogHost {
   readonly clock: Pick<Clock, 'monotonicMs'>;
+  readonly events: EventOutlet;
   publish(message: PublishedBody, position: MessagePosition, audience: Audience): void;
   /** See PubSubPeers. */
   whenDelivered(done: () => void): boolean;
@@ -27,17 +34,19 @@ export interface BacklogHost {
 interface Kept {
   readonly entry: CommittedMessages;
   readonly appliedMs: number;
+  readonly bytes: number;
 }
 
-/** The kept entries of one group, oldest first. */
+/** The kept entries of one group that this replica has not sent, oldest first. */
 interface GroupBacklog {
   readonly unsent: Set<Kept>;
   /** Those that this replica's own subscribers have not been offered. */
   readonly undelivered: Set<Kept>;
 }
 
-/** Publishes the messages of committed entries, and keeps those that another replica is expected to publish (DESIGN.md). */
+/** Publishes the messages of committed entries, and keeps them for a change of leader or a broken link (DESIGN.md). */
 export class MessageBacklog implements Backlog {
+  readonly events: EventOutlet;
   readonly #host: BacklogHost;
   /** The kept entries of all groups, oldest first. */
   readonly #kept = new Set<Kept>();
@@ -50,6 +59,7 @@ export class MessageBacklog implements Backlog {
 
   constructor(host: BacklogHost) {
     this.#host = host;
+    this.events = host.events;
   }
 
   defer(work: () => void): void {
@@ -63,34 +73,72 @@ export class MessageBacklog implements Backlog {
   }
 
   publish(entry: CommittedMessages, term: number): void {
-    this.#offer(entry, entry.term === term ? 0 : entry.ageMs, 'all');
+    const ageMs = entry.term === term ? 0 : entry.ageMs;
+    this.announce({ ...entry, ageMs });
+  }
+
+  /** Sends an entry whose age is exact, and keeps it for a peer whose link is down. */
+  announce(entry: CommittedMessages): void {
+    this.#offer(entry, entry.ageMs, 'all');
+    this.#add(entry);
+    this.#trim();
+  }
+
+  deliver(entry: CommittedMessages, term: number | null): void {
+    this.#offer(entry, ageAtApply(entry, term), 'local');
   }
 
   keep(entry: CommittedMessages, term: number | null): void {
     if (entry.ageMs > BACKLOG_MS && term === null) return;
-    const appliedMs = this.#host.clock.monotonicMs();
-    // The messages are copied, because a view would hold the whole entry in memory.
-    const kept = { entry: { ...entry, messages: new Uint8Array(entry.messages) }, appliedMs };
+    const kept = this.#add(entry);
     let group = this.#groups.get(entry.group);
     if (group === undefined) this.#groups.set(entry.group, (group = { unsent: new Set(), undelivered: new Set() }));
-    for (const set of [this.#kept, group.unsent, group.undelivered]) set.add(kept);
-    this.#bytes += ENTRY_BYTES + entry.messages.length;
+    for (const set of [group.unsent, group.undelivered]) set.add(kept);
     if (term !== null) {
       this.#owed.set(entry.group, term);
       for (const each of group.undelivered) this.#offer(each.entry, this.#ageOf(each, term), 'local');
       group.undelivered.clear();
     }
+    this.#trim();
+  }
+
+  #add(entry: CommittedMessages): Kept {
+    const bytes = ENTRY_BYTES + entry.messages.length + MESSAGE_BYTES * countMessages(entry.messages);
+    // The messages are copied, because a view would hold the whole entry in memory.
+    const copy = { ...entry, messages: new Uint8Array(entry.messages) };
+    const kept = { entry: copy, appliedMs: this.#host.clock.monotonicMs(), bytes };
+    this.#kept.add(kept);
+    this.#bytes += bytes;
+    return kept;
+  }
+
+  /** The newest entry stays however many messages it has, since a failed leader is most likely to owe that one. */
+  #trim(): void {
+    const nowMs = this.#host.clock.monotonicMs();
     for (const oldest of this.#kept) {
-      if (this.#bytes <= BACKLOG_BYTES && appliedMs - oldest.appliedMs <= BACKLOG_MS) break;
+      const bytes = this.#kept.size === 1 ? oldest.entry.messages.length : this.#bytes;
+      if (bytes <= BACKLOG_BYTES && nowMs - oldest.appliedMs <= BACKLOG_MS) break;
       this.#drop(oldest);
     }
   }
 
   send(group: string, term: number): void {
-    for (const kept of this.#groups.get(group)?.unsent ?? []) {
+    const unsent = this.#groups.get(group)?.unsent ?? [];
+    this.#groups.delete(group);
+    this.#owed.delete(group);
+    for (const kept of unsent) {
       const ageMs = this.#ageOf(kept, term);
-      this.#drop(kept);
       if (ageMs <= BACKLOG_MS) this.#offer(kept.entry, ageMs, 'deduplicating');
+    }
+  }
+
+  /** Sends copies of all kept entries to a peer that may have missed them, because its link was down. */
+  resend(peer: ReplicaId): void {
+    for (const kept of this.#kept) {
+      const { appliedMs, entry } = kept;
+      const isUnsent = this.#groups.get(entry.group)?.unsent.has(kept) === true;
+      const ageMs = isUnsent ? this.#ageOf(kept, entry.term) : entry.ageMs + this.#host.clock.monotonicMs() - appliedMs;
+      if (ageMs <= BACKLOG_MS) this.#offer(entry, ageMs, { peer });
     }
   }
 
@@ -106,27 +154,31 @@ export class MessageBacklog implements Backlog {
   }
 
   #ageOf({ appliedMs, entry }: Kept, term: number): number {
-    const lenientMs = entry.isTimely ? 0 : Math.max(0, entry.ageMs - AGE_ERROR_MS);
-    const beforeMs = entry.term === term ? lenientMs : entry.ageMs;
-    return beforeMs + this.#host.clock.monotonicMs() - appliedMs;
+    return ageAtApply(entry, term) + this.#host.clock.monotonicMs() - appliedMs;
   }
 
-  #offer({ group, index, messages, term, timeMs }: CommittedMessages, exactAgeMs: number, audience: Audience): void {
+  #offer(entry: CommittedMessages, exactAgeMs: number, audience: Audience): void {
+    const { group, index, messages, term, timeMs } = entry;
     const ageMs = Math.floor(exactAgeMs);
-    let ordinal = 0;
+    let { ordinal = 0 } = entry;
     for (const message of decodeMessages(messages))
       this.#host.publish(message, { group, term, index, ordinal: ordinal++, timeMs, ageMs }, audience);
   }
 
   #drop(kept: Kept): void {
-    const { group, messages } = kept.entry;
+    const { group } = kept.entry;
     const backlog = this.#groups.get(group);
     this.#kept.delete(kept);
-    this.#bytes -= ENTRY_BYTES + messages.length;
+    this.#bytes -= kept.bytes;
     backlog?.unsent.delete(kept);
     backlog?.undelivered.delete(kept);
     if (backlog?.unsent.size !== 0) return;
     this.#groups.delete(group);
     this.#owed.delete(group);
   }
+}
+
+function ageAtApply({ ageMs, isTimely, term }: CommittedMessages, currentTerm: number | null): number {
+  if (term !== currentTerm) return ageMs;
+  return isTimely ? 0 : Math.max(0, ageMs - AGE_ERROR_MS);
 }

@@ -1,11 +1,14 @@
 import type { ReplicaId } from '../../../base/brand.js';
 import { systemClock, type Clock } from '../../../base/clock.js';
+import { PEER_CAPABILITY, type Capability } from '../../../base/releases.js';
 import { imitatesSentinel } from '../../../base/sentinel-events.js';
 import { FRAME_BODY_BYTES_MAX } from '../../../wire/protocol.js';
+import { parseEventStream } from '../../committed-messages.js';
 import { MessageBacklog, type Audience } from './backlog.js';
 import type { MessagePosition, PublishedBody } from './codec.js';
 import { SUBSCRIPTION_LIMITS } from './costs.js';
 import { DeliveredPositions } from './delivered.js';
+import { KeyspaceEvents } from './keyspace-events.js';
 import { Subscriptions, type Recipients, type SubscriptionKind } from './subscriptions.js';
 
 /** Maximum size of a channel name plus payload: a frame's body minus the envelope. */
@@ -36,8 +39,10 @@ export interface PubSubPeers {
   whenKnown(done: () => void): boolean;
   /** Like `whenKnown`, once the messages that were sent so far have arrived. */
   whenDelivered(done: () => void): boolean;
-  /** Sends a message to the given replicas, copying the payload. A copy goes only to those that recognize it as one. */
-  publish(message: PublishedBody, to: ReadonlySet<ReplicaId>, position?: MessagePosition, isCopy?: boolean): void;
+  /** Sends a message to those of the given replicas that have the capability, copying the payload. */
+  publish(message: PublishedBody, to: ReadonlySet<ReplicaId>, position?: MessagePosition, needs?: Capability): void;
+  /** The connected peers that neither send keyspace events, nor expect them from others. */
+  readonly withoutEvents: ReadonlySet<ReplicaId>;
 }
 
 /**
@@ -54,6 +59,7 @@ export class PubSub {
   /** Called during long runs of `publish`: the 100,000 messages of one script are published in one turn. */
   onProgress: (() => void) | null = null;
   readonly backlog: MessageBacklog;
+  readonly events: KeyspaceEvents;
   readonly #clock: Clock;
   readonly #delivered = new DeliveredPositions();
   #unreportedSteps = 0;
@@ -61,8 +67,10 @@ export class PubSub {
   constructor(limits = SUBSCRIPTION_LIMITS, clock = systemClock) {
     this.subscriptions = new Subscriptions(limits);
     this.#clock = clock;
+    this.events = new KeyspaceEvents(this, clock);
     this.backlog = new MessageBacklog({
       clock,
+      events: this.events,
       publish: (message, position, audience) => this.#publishCommitted(message, position, audience),
       whenDelivered: (done) => this.peers?.whenDelivered(done) === true,
     });
@@ -99,8 +107,15 @@ export class PubSub {
   #publishCommitted(message: PublishedBody, position: MessagePosition, audience: Audience): void {
     const { count, here, replicas } = this.subscriptions.recipients(message.kind, message.channel);
     if (audience === 'all') this.stats.published++;
-    this.#deliverOnce(message, position, here);
-    if (audience !== 'local' && replicas.size > 0) this.peers?.publish(message, replicas, position, audience !== 'all');
+    const isForOne = typeof audience === 'object';
+    if (!isForOne) this.#deliverOnce(message, position, here);
+    if (audience !== 'local' && (isForOne ? replicas.has(audience.peer) : replicas.size > 0))
+      this.peers?.publish(
+        message,
+        isForOne ? new Set([audience.peer]) : replicas,
+        position,
+        neededFor(position, audience),
+      );
     this.#onSteps(1 + count);
   }
 
@@ -115,7 +130,8 @@ export class PubSub {
   receive(message: PublishedBody, position?: MessagePosition): void {
     if (imitatesSentinel(message)) return;
     if (position === undefined) this.deliver(message);
-    else this.#deliverOnce(message, position, this.subscriptions.recipients(message.kind, message.channel).here);
+    else if (!this.events.arisesHere(position.group))
+      this.#deliverOnce(message, position, this.subscriptions.recipients(message.kind, message.channel).here);
   }
 
   /** Delivers an event of this replica, to the local subscribers only. */
@@ -141,4 +157,10 @@ export class PubSub {
       });
     }
   }
+}
+
+/** An older peer would deliver a keyspace event beside its own, and a still older one any copy. */
+function neededFor({ group }: MessagePosition, audience: Audience): Capability {
+  if (parseEventStream(group) !== null) return PEER_CAPABILITY.keyspaceEvents;
+  return audience === 'all' ? PEER_CAPABILITY.pubsub : PEER_CAPABILITY.messagePositions;
 }

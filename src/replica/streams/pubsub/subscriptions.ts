@@ -8,6 +8,7 @@ import {
   SUBSCRIPTION_LIMITS,
   type SubscriptionLimits,
 } from './costs.js';
+import { mayCarryEvents } from './event-channels.js';
 
 /**
  * The kinds of subscription. `channel` and `shard` are separate namespaces; a `pattern` matches `channel` names only.
@@ -63,6 +64,8 @@ export class Subscriptions<Subscriber> {
   readonly incomplete = new Set<ReplicaId>();
   /** The sum of `stepsPerByte` over all patterns. */
   #steps = 0;
+  /** The number of names, on all replicas, that may match the channel of a keyspace event. */
+  eventNames = 0;
 
   constructor(limits = SUBSCRIPTION_LIMITS) {
     this.#limits = limits;
@@ -74,6 +77,7 @@ export class Subscriptions<Subscriber> {
       const pattern = kind === 'pattern' ? { matches: channelMatcher(name), steps: stepsPerByte(name) } : null;
       entry = { here: new Map(), elsewhere: new Map(), pattern };
       this.#steps += pattern?.steps ?? 0;
+      if (mayCarryEvents(kind, name)) this.eventNames++;
       this.#entries[kind].set(name, entry);
     }
     return entry;
@@ -83,6 +87,7 @@ export class Subscriptions<Subscriber> {
     if (here.size + elsewhere.size > 0) return;
     this.#entries[kind].delete(name);
     this.#steps -= pattern?.steps ?? 0;
+    if (mayCarryEvents(kind, name)) this.eventNames--;
   }
 
   add(kind: SubscriptionKind, name: string, subscriber: Subscriber, sinceMs = 0): void {

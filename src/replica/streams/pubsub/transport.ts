@@ -1,5 +1,5 @@
 import { groupId, type ReplicaId } from '../../../base/brand.js';
-import { PEER_CAPABILITY, peerSupports } from '../../../base/releases.js';
+import { PEER_CAPABILITY, peerSupports, type Capability } from '../../../base/releases.js';
 import { systemScheduler, type Scheduler } from '../../../base/scheduler.js';
 import { isPubSubMessage, type PubSubMessage, type Subscribed } from '../../../engines/messages.js';
 import type { Envelope, Transport, TransportHandlers } from '../../../transport/transport.js';
@@ -24,6 +24,13 @@ const NAME_BYTES_MAX = 1024 * 1024;
  * Send queue size above which published messages are dropped, to leave room for group messages (LIMITS.peerQueueBytes).
  */
 const QUEUE_BYTES_MAX = 32 * 1024 * 1024;
+/** The heap of a message's envelope and body besides their bytes. */
+const ENVELOPE_BYTES = 300;
+/**
+ * The cost of the envelopes that wait for the end of the turn, per peer. A full slice goes to the link at once, which
+ * holds it encoded and outside the heap.
+ */
+const SLICE_BYTES = 256 * 1024;
 /** Pause before resending subscriptions to a peer whose send queue was full. */
 const RETRY_MS = 100;
 /** How long a subscription waits for a connected peer's acknowledgement: several intercontinental round trips. */
@@ -35,11 +42,10 @@ const RELEARN_MS = 30_000;
 interface Lane {
   /** Published messages that wait for the end of the turn. */
   envelopes: Envelope[];
+  /** The cost of `envelopes`. */
   bytes: number;
   /** Whether the peer acknowledges subscriptions, which older versions do not. */
   readonly acknowledges: boolean;
-  /** Whether the peer delivers a committed message only once, which older versions do not. */
-  readonly deduplicates: boolean;
   /** The sequence number whose acknowledgement proves that the peer has all messages so far. */
   afterMessages: number;
   /** The last local sequence number sent to the peer; `acknowledged` is the last one that it has confirmed. */
@@ -69,6 +75,7 @@ interface Waiter {
  */
 export class PubSubTransport extends WrappedTransport implements PubSubPeers {
   readonly stats = { sent: 0, received: 0, dropped: 0 };
+  readonly withoutEvents = new Set<ReplicaId>();
   readonly #self: ReplicaId;
   readonly pubsub: PubSub;
   readonly #scheduler: Scheduler;
@@ -113,6 +120,8 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
         this.#lanes.get(peer)?.stopRelearning?.();
         this.#lanes.delete(peer);
         this.#uninformed.delete(peer);
+        this.withoutEvents.delete(peer);
+        this.pubsub.events.onPeerDown();
         this.pubsub.subscriptions.forget(peer);
         this.pubsub.subscriptions.incomplete.delete(peer);
         this.#release();
@@ -126,7 +135,6 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
       envelopes: [],
       bytes: 0,
       acknowledges: peerSupports(this.inner, peer, PEER_CAPABILITY.subscriptionAcks),
-      deduplicates: peerSupports(this.inner, peer, PEER_CAPABILITY.messagePositions),
       afterMessages: 0,
       sent: 0,
       acknowledged: 0,
@@ -137,16 +145,23 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
     });
     // Ask for all of the peer's subscriptions, since those from before this link are forgotten.
     this.#uninformed.set(peer, { ask: true });
+    if (!peerSupports(this.inner, peer, PEER_CAPABILITY.keyspaceEvents)) this.withoutEvents.add(peer);
     this.#scheduleFlush();
+    // The peer's own link may have come up first, and have brought its subscriptions.
+    this.pubsub.backlog.resend(peer);
   }
 
   #onMixed(from: ReplicaId, envelopes: readonly Envelope[], handlers: TransportHandlers): void {
     const others: Envelope[] = [];
+    let isRelearned = false;
     for (const envelope of envelopes) {
       const { message } = envelope;
       if (isPubSubMessage(message)) this.#onMessage(from, message);
       else others.push(envelope);
+      isRelearned ||= message.type === 'subscribed' && message.anew;
     }
+    // Nothing was sent to the peer while its subscriptions were unknown.
+    if (isRelearned && this.#lanes.has(from)) this.pubsub.backlog.resend(from);
     if (others.length > 0) handlers.onMessages(from, others);
   }
 
@@ -254,32 +269,37 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
     this.#scheduleFlush();
   }
 
-  publish(message: PublishedBody, to: ReadonlySet<ReplicaId>, position?: MessagePosition, isCopy = false): void {
+  publish(message: PublishedBody, to: ReadonlySet<ReplicaId>, position?: MessagePosition, needs?: Capability): void {
     const body = encodePublished(message, position);
     const id = ++this.#count;
+    let isFull = false;
     for (const peer of to) {
       const lane = this.#lanes.get(peer);
-      if (isCopy && lane?.deduplicates !== true) continue;
+      if (lane !== undefined && needs !== undefined && !peerSupports(this.inner, peer, needs)) continue;
       if (lane === undefined || lane.bytes + this.inner.queuedBytes(peer) > QUEUE_BYTES_MAX) {
         this.stats.dropped++;
         continue;
       }
       lane.envelopes.push({ group: GROUP, message: { type: 'published', from: this.#self, to: peer, id, body } });
-      lane.bytes += body.length;
+      lane.bytes += ENVELOPE_BYTES + body.length;
       lane.afterMessages = this.#sequence + 1;
+      isFull ||= lane.bytes >= SLICE_BYTES;
     }
-    this.#scheduleFlush();
+    if (isFull) this.#flush();
+    else this.#scheduleFlush();
   }
 
   /** Schedules a flush after all requests that are ready now, so that their messages are batched. */
   #scheduleFlush(): void {
     if (this.#flushing) return;
     this.#flushing = true;
-    this.#scheduler.nextTurn(() => this.#flush());
+    this.#scheduler.nextTurn(() => {
+      this.#flushing = false;
+      this.#flush();
+    });
   }
 
   #flush(): void {
-    this.#flushing = false;
     const changes = this.pubsub.subscriptions.takeChanges();
     for (const [peer, lane] of this.#lanes) {
       const { envelopes } = lane;

@@ -198,6 +198,7 @@ t.test(
     const { open, pubsub } = await start(t);
     const waiting: (() => void)[] = [];
     pubsub.peers = {
+      withoutEvents: new Set(),
       onSubscriptions: () => undefined,
       whenDelivered: () => false,
       publish: () => undefined,

@@ -1,10 +1,9 @@
-import t from 'tap';
-import { Notifications } from '../../../../src/api/resp/notifications.js';
-import { eventFlags, Settings, shownFlags } from '../../../../src/api/resp/settings.js';
+import t, { type Test } from 'tap';
+import { eventFlags, shownFlags } from '../../../../src/api/resp/settings.js';
 import type { CallRequest, Command, Operation } from '../../../../src/kv/types.js';
-import { PubSub, type Delivery } from '../../../../src/replica/streams/pubsub/pubsub.js';
-import type { Keyspace } from '../../../../src/replica/router.js';
-import { FakeFeed } from '../../../fixtures/fake-feed.js';
+import type { Delivery } from '../../../../src/replica/streams/pubsub/pubsub.js';
+import { submitted } from '../../../../src/api/resp/keyspace-promises.js';
+import { ScriptClient, startScriptCluster } from '../../../fixtures/script-clients.js';
 
 const value = Buffer.from('1');
 
@@ -37,39 +36,23 @@ const OF_CALLS: readonly (readonly [line: string, ...events: string[]])[] = [
   ['get a'],
 ];
 
-function follow(flags: string): {
-  readonly feed: FakeFeed;
-  readonly take: () => string[];
-  readonly notifications: Notifications;
-} {
-  const feed = new FakeFeed();
-  const pubsub = new PubSub();
-  const settings = new Settings();
-  settings.notifyKeyspaceEvents = eventFlags(flags) ?? '';
-  const notifications = new Notifications({
-    databases: [undefined, { feed } as unknown as Keyspace],
-    router: {},
-    pubsub,
-    settings,
-    clients: () => [],
-  });
-  let received: string[] = [];
+/** Starts a replica, and returns the function that applies commands and resolves to their events. */
+async function follow(t: Test, flags: string): Promise<(...commands: readonly Command[]) => Promise<string[]>> {
+  const node = (await startScriptCluster(t, { topology: { replicas: 1 } })).node('n1');
+  await new ScriptClient(node).ask(`CONFIG SET notify-keyspace-events ${flags}`);
+  const received: string[] = [];
   const onDelivery = ({ channel, payload }: Delivery): void => {
     received.push(`${channel} ${Buffer.from(payload).toString('latin1')}`);
   };
-  pubsub.subscribe('pattern', '*', { onDelivery });
-  notifications.follow();
-  const take = (): string[] => {
-    const taken = received;
-    received = [];
-    return taken;
+  node.pubsub.subscribe('pattern', '*', { onDelivery });
+  return async (...commands) => {
+    await Promise.all(commands.map((command) => submitted(node.keyspace, command)));
+    return received.splice(0);
   };
-  return { feed, take, notifications };
 }
 
 t.test('what a script or a transaction does has its events', async (t) => {
-  const { feed, notifications, take } = follow('EAn');
-  t.teardown(() => notifications.stop());
+  const apply = await follow(t, 'EAn');
   const script = `redis.call('set', KEYS[1], 1) redis.call('incr', KEYS[1]) redis.pcall('incr', KEYS[1], 'x') return redis.call('get', KEYS[1])`;
   const list = (...lines: (readonly string[])[]): Command => ({
     operations: [],
@@ -79,55 +62,36 @@ t.test('what a script or a transaction does has its events', async (t) => {
       valueBytes: 100,
     },
   });
-  feed.apply(list(['eval', script, '1', 'a']));
+  const onChannels = (...events: string[]): string[] => events.map((text) => `__keyevent@0__:${text}`);
+  t.strictSame(await apply(list(['eval', script, '1', 'a'])), onChannels('new a', 'set a', 'incrby a'));
   t.strictSame(
-    take(),
-    ['new a', 'set a', 'incrby a'].map((text) => `__keyevent@1__:${text}`),
+    await apply(list(['set', 'a', '5'], ['append', 'a', 'x'], ['incr', 'a'], ['del', 'a'])),
+    onChannels('set a', 'append a', 'del a'),
   );
-  feed.apply(list(['set', 'a', '5'], ['append', 'a', 'x'], ['incr', 'a'], ['del', 'a']));
   t.strictSame(
-    take(),
-    ['set a', 'append a', 'del a'].map((text) => `__keyevent@1__:${text}`),
-  );
-  feed.apply(list(['set', 'a', '5']), list(['del', 'a'], ['set', 'a', '6', 'ex', '100']));
-  t.strictSame(
-    take(),
-    ['new a', 'set a', 'del a', 'new a', 'set a', 'expire a'].map((text) => `__keyevent@1__:${text}`),
+    await apply(list(['set', 'a', '5']), list(['del', 'a'], ['set', 'a', '6', 'ex', '100'])),
+    onChannels('new a', 'set a', 'del a', 'new a', 'set a', 'expire a'),
   );
 });
 
 t.test('commands publish the events of redis-server', async (t) => {
-  const { feed, notifications, take } = follow('EAn');
-  t.teardown(() => notifications.stop());
+  const apply = await follow(t, 'EAn');
   for (const [line, ...events] of OF_CALLS) {
-    feed.apply(call(line));
-    t.strictSame(
-      take()
-        .map((text) => text.replace('__keyevent@1__:', ''))
-        .sort(),
-      [...events].sort(),
-      line,
-    );
+    const published = await apply(call(line));
+    t.strictSame(published.map((text) => text.replace('__keyevent@0__:', '')).sort(), [...events].sort(), line);
   }
 });
 
 t.test('writes of every protocol publish events, in the classes that are wanted', async (t) => {
-  const { feed, notifications, take } = follow('K$');
-  const apply = (...operations: readonly Operation[]): string[] => {
-    feed.apply({ operations });
-    return take();
-  };
-  t.strictSame(apply({ op: 'put', key: 'k\xff', value }), ['__keyspace@1__:k\xff set']);
-  t.strictSame(apply({ op: 'increment', key: 'n', delta: 1n }, { op: 'append', key: 'a', value, maxBytes: 10 }), [
-    '__keyspace@1__:n incrby',
-    '__keyspace@1__:a append',
+  const run = await follow(t, 'K$');
+  const apply = (...operations: readonly Operation[]): Promise<string[]> => run({ operations });
+  t.strictSame(await apply({ op: 'put', key: 'k\xff', value }), ['__keyspace@0__:k\xff set']);
+  t.strictSame(await apply({ op: 'increment', key: 'n', delta: 1n }, { op: 'append', key: 'a', value, maxBytes: 10 }), [
+    '__keyspace@0__:n incrby',
+    '__keyspace@0__:a append',
   ]);
-  t.strictSame(apply({ op: 'delete', key: 'a' }), [], 'another class');
-  notifications.stop();
-  t.equal(feed.listeners, 0);
-  t.strictSame(apply({ op: 'put', key: 'k', value }), []);
-  const nothing = follow('A');
-  t.equal(nothing.feed.listeners, 0, 'neither K nor E');
+  t.strictSame(await apply({ op: 'delete', key: 'a' }), [], 'another class');
+  t.strictSame(await (await follow(t, 'A'))(call('set a 1')), [], 'neither K nor E');
 });
 
 t.test('classes are shown as redis-server shows them', async (t) => {

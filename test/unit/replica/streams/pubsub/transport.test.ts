@@ -1,6 +1,8 @@
 import t, { type Test } from 'tap';
 import { replicaId, type ReplicaId } from '../../../../../src/base/brand.js';
 import type { Scheduler } from '../../../../../src/base/scheduler.js';
+import { encodeMessages } from '../../../../../src/kv/batch-notes.js';
+import { ByteWriter } from '../../../../../src/kv/byte-writer.js';
 import { SUBSCRIPTION_LIMITS } from '../../../../../src/replica/streams/pubsub/costs.js';
 import { PubSub, type Delivery } from '../../../../../src/replica/streams/pubsub/pubsub.js';
 import { PubSubTransport } from '../../../../../src/replica/streams/pubsub/transport.js';
@@ -14,6 +16,8 @@ interface Node {
   readonly id: ReplicaId;
   readonly pubsub: PubSub;
   readonly transport: PubSubTransport;
+  /** The number of envelopes in each send of the link. */
+  readonly sends: number[];
 }
 
 /** Timers fire when the test says so. */
@@ -68,7 +72,15 @@ async function startNodes(
     );
     const versionOf = links.versionOf.bind(links);
     links.versionOf = (peer) => (peer === IDS[2] ? thirdVersion : undefined) ?? versionOf(peer);
-    return { id, pubsub, transport: new PubSubTransport(links, { self: id, pubsub, ...(scheduler && { scheduler }) }) };
+    const sends: number[] = [];
+    const send = links.send.bind(links);
+    links.send = (to, envelopes) => sends.push(envelopes.length) > 0 && send(to, envelopes);
+    return {
+      id,
+      pubsub,
+      sends,
+      transport: new PubSubTransport(links, { self: id, pubsub, ...(scheduler && { scheduler }) }),
+    };
   });
   for (const { transport } of nodes) await transport.start(handlers);
   t.teardown(async () => {
@@ -214,4 +226,22 @@ t.test('a peer with more names than fit is sent every message, until they fit ag
   await until('the subscriptions', () => subscriptions.size('channel') === 2);
   scheduler.fire();
   t.equal(subscriptions.incomplete.size, 0);
+});
+
+t.test('the backlog is bounded by the number of its messages, and leaves in slices', async (t) => {
+  const [first, second] = await startNodes(t, new MemoryNetwork());
+  let heard = 0;
+  second.pubsub.subscribe('channel', 'c', { onDelivery: () => void heard++ });
+  await until('the subscription', () => first.pubsub.subscriptions.subscribers('channel', 'c') === 1);
+  const message = { kind: 'channel', channel: 'c', payload: Buffer.from('x') } as const;
+  const messages = encodeMessages(
+    Array.from({ length: 45_000 }, () => message),
+    new ByteWriter(),
+  );
+  for (let index = 1; index <= 20; index++)
+    first.pubsub.backlog.keep({ group: 'g/0', term: 1, index, timeMs: 1, ageMs: 0, isTimely: true, messages }, null);
+  first.pubsub.backlog.send('g/0', 2);
+  await until('the copies', () => heard === first.transport.stats.sent && heard >= 90_000);
+  t.strictSame([heard, first.transport.stats.dropped], [90_000, 0], 'the last two entries');
+  t.ok(Math.max(...first.sends) < 1000, 'no more envelopes than one slice are on the heap');
 });

@@ -1,0 +1,134 @@
+import { Buffer } from 'node:buffer';
+import { parseGroupId, type GroupId } from '../../../base/brand.js';
+import type { Clock } from '../../../base/clock.js';
+import { writeMessage } from '../../../kv/batch-notes.js';
+import { ByteWriter } from '../../../kv/byte-writer.js';
+import type { KeyNotice } from '../../../kv/types.js';
+import { parseEventStream, type EventOutlet, type EventPiece, type EventPlace } from '../../committed-messages.js';
+import { BACKLOG_MS, type MessageBacklog } from './backlog.js';
+import type { PublishedBody } from './codec.js';
+import { keyeventPrefix, keyspacePrefix } from './event-channels.js';
+import type { Subscriptions } from './subscriptions.js';
+
+/** The size at which a piece ends. One script may cause 400,000 events, each of which repeats its key. */
+const PIECE_BYTES = 64 * 1024;
+
+/** What the Redis service knows about keyspace events. */
+export interface EventSettings {
+  /** The value of notify-keyspace-events. */
+  readonly flags: string;
+  /** The number of a keyspace; -1 if it has none. */
+  databaseOf(keyspace: string): number;
+  /** Whether a member of this replica serves the partition. */
+  holds(database: number, partition: number): boolean;
+  /** True for a key that Kvorum keeps for itself. */
+  isHidden(key: string): boolean;
+  /** Called when local subscribers have missed events of the database. */
+  onGap(database: number): void;
+}
+
+/** The broker, as keyspace events use it. */
+interface Broker {
+  readonly subscriptions: Pick<Subscriptions<unknown>, 'eventNames' | 'incomplete'>;
+  readonly backlog: Pick<MessageBacklog, 'announce' | 'deliver'>;
+  readonly peers: { readonly withoutEvents: ReadonlySet<unknown> } | null;
+  deliver(message: PublishedBody): void;
+}
+
+/** Turns the events of this replica's members into messages (DESIGN.md). */
+export class KeyspaceEvents implements EventOutlet {
+  /** Null while notify-keyspace-events enables no event. */
+  settings: EventSettings | null = null;
+  readonly #pubsub: Broker;
+  readonly #clock: Pick<Clock, 'monotonicMs'>;
+  readonly #writer = new ByteWriter();
+  /** The monotonic time until which the subscribers of a disconnected peer may return for the backlog; 0 for none. */
+  #awaitedUntilMs = 0;
+
+  constructor(pubsub: Broker, clock: Pick<Clock, 'monotonicMs'>) {
+    this.#pubsub = pubsub;
+    this.#clock = clock;
+  }
+
+  get #hasSubscribers(): boolean {
+    const { eventNames, incomplete } = this.#pubsub.subscriptions;
+    return eventNames > 0 || incomplete.size > 0;
+  }
+
+  /** Precedes the removal of a peer's subscriptions. */
+  onPeerDown(): void {
+    if (this.#hasSubscribers) this.#awaitedUntilMs = this.#clock.monotonicMs() + BACKLOG_MS;
+  }
+
+  wants(group: GroupId): boolean {
+    if (this.settings === null) return false;
+    if (this.#awaitedUntilMs > 0 && this.#clock.monotonicMs() > this.#awaitedUntilMs) this.#awaitedUntilMs = 0;
+    return (this.#hasSubscribers || this.#awaitedUntilMs > 0) && this.#databaseOf(group) >= 0;
+  }
+
+  get hasOlderPeer(): boolean {
+    return (this.#pubsub.peers?.withoutEvents.size ?? 0) > 0;
+  }
+
+  #databaseOf(group: GroupId): number {
+    return this.settings?.databaseOf(parseGroupId(group).keyspace) ?? -1;
+  }
+
+  #holds(group: GroupId): boolean {
+    return this.settings?.holds(this.#databaseOf(group), parseGroupId(group).partition) === true;
+  }
+
+  /** True for the events of a leaderless group that this replica holds. A peer's copy could overtake the write. */
+  arisesHere(stream: string): boolean {
+    const parsed = parseEventStream(stream);
+    return parsed?.isLeaderless === true && this.#holds(parsed.group);
+  }
+
+  /** The messages of the events whose classes are enabled. */
+  *messagesOf(database: number, events: Iterable<KeyNotice>): Generator<PublishedBody> {
+    const { settings } = this;
+    if (settings === null) return;
+    const { flags } = settings;
+    for (const [{ name, type }, key] of events) {
+      if (!flags.includes(type) || settings.isHidden(key)) continue;
+      if (flags.includes('K')) yield message(keyspacePrefix(database) + key, name);
+      if (flags.includes('E')) yield message(keyeventPrefix(database) + name, key);
+    }
+  }
+
+  encode(group: GroupId, events: Iterable<KeyNotice>, ordinal: number, onPiece: (piece: EventPiece) => void): number {
+    const writer = this.#writer;
+    let [first, next] = [ordinal, ordinal];
+    for (const each of this.messagesOf(this.#databaseOf(group), events)) {
+      writeMessage(each, writer);
+      next++;
+      if (writer.at < PIECE_BYTES) continue;
+      onPiece({ ordinal: first, messages: writer.take() });
+      first = next;
+    }
+    if (next > first) onPiece({ ordinal: first, messages: writer.take() });
+    return next;
+  }
+
+  onLeaderless(group: GroupId, events: Iterable<KeyNotice>, place: EventPlace | null, isSender: boolean): void {
+    const pubsub = this.#pubsub;
+    // A member that does not serve is catching up, with writes that the subscribers have heard of from peers.
+    const holds = this.#holds(group);
+    if (place === null) {
+      if (holds) for (const each of this.messagesOf(this.#databaseOf(group), events)) pubsub.deliver(each);
+    } else if (holds || isSender) {
+      this.encode(group, events, 0, (piece) => {
+        if (isSender) pubsub.backlog.announce({ ...place, ...piece });
+        else pubsub.backlog.deliver({ ...place, ...piece }, null);
+      });
+    }
+  }
+
+  onGap(group: GroupId): void {
+    if (this.#holds(group)) this.settings?.onGap(this.#databaseOf(group));
+  }
+}
+
+function message(channel: string, text: string): PublishedBody {
+  return { kind: 'channel', channel, payload: Buffer.from(text, 'latin1') };
+}
