@@ -218,6 +218,8 @@ export const PEER_CAPABILITY = {
   revisionFloors: since(RELEASE_0_10),
   /** Sends the keyspace events of the groups that it leads, and takes those of other leaders (replica/streams/pubsub/DESIGN.md). */
   keyspaceEvents: since(RELEASE_0_10),
+  /** Carries out CLIENT KILL and its like for other replicas (replica/client-orders.ts). */
+  clientOrders: since(RELEASE_0_10),
 } as const;
 
 /** The part of a transport that knows the protocol version of each peer: 0 while the peer is disconnected. */

@@ -6,6 +6,7 @@ import type { KeyspaceConfig } from '../config/topology.js';
 import type { Certificates } from '../tls/certificates.js';
 import type { PeerLinkStatus } from '../transport/transport.js';
 import type { FeatureLevels } from '../wire/handshake.js';
+import type { ClientOrders } from './client-orders.js';
 import type { Keyspace } from './keyspace.js';
 import type { SessionTokens } from './session-tokens.js';
 import type { SystemControl } from './system-control.js';
@@ -110,6 +111,8 @@ export interface Router {
   readonly replicas: readonly ReplicaInfo[];
   /** The means to send API requests to other replicas; absent if there are no peer links. */
   readonly peerApi?: PeerApi;
+  /** Carries CLIENT KILL and its like to all replicas; if absent, they concern only the Redis port that gets them. */
+  readonly clientOrders?: ClientOrders;
   /** The shortest time since a client of a connected peer has used the key with this `useHashOf`; Infinity without peers. */
   peerIdleSeconds?(keyspace: string, hash: number): Promise<number>;
   /** The feature level of the cluster; absent if all groups are leaderless. */

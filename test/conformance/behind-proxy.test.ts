@@ -105,7 +105,7 @@ async function checkIds(t: Test, port: number): Promise<void> {
   for (const _ of IDS.slice(1)) {
     const elsewhere = await connect(t, port);
     t.matchStrict(await elsewhere.ask('CLIENT', 'TRACKING', 'ON', 'REDIRECT', id), /^-ERR The client ID .* not exist/);
-    t.equal(await elsewhere.ask('CLIENT', 'KILL', 'ID', id, 'SKIPME', 'no'), ':0\r\n');
+    t.equal((await elsewhere.ask('CLIENT', 'LIST', 'ID', id)).match(/\bid=\d+/g)?.join(), `id=${id}`);
   }
   const beside = await connect(t, port);
   await listener.ask('SUBSCRIBE', '__redis__:invalidate');

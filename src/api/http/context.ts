@@ -13,6 +13,7 @@ import { failedLogins, type FailedLogin } from '../logins.js';
 import { PageFiles, REPLICA_PAGE } from '../page.js';
 import { BufferBudget, requestHeapBytes } from './middleware/buffer-budget.js';
 import { ConnectionRoom } from './middleware/connection-room.js';
+import { RequestPause } from './middleware/request-pause.js';
 import { TurnBudget } from './middleware/turn-budget.js';
 import { AnonymousLimiter } from './middleware/anonymous-limiter.js';
 
@@ -30,6 +31,7 @@ export interface ServerContext {
   /** The heap of watches, and of reads that wait for many partitions. */
   readonly heap: BufferBudget;
   readonly turn: TurnBudget;
+  readonly pause: RequestPause;
   readonly room: ConnectionRoom;
   readonly anonymousLimiter: AnonymousLimiter;
   readonly failedLogin: FailedLogin;
@@ -62,6 +64,8 @@ export function createContext(
   { sampleSources, ui = true }: PageOptions = {},
 ): ServerContext {
   const access = router.access ?? new AccessControl({ anonymous: null, first: null });
+  const pause = new RequestPause();
+  router.clientOrders?.attach(pause);
   return {
     router,
     logger,
@@ -75,6 +79,7 @@ export function createContext(
     buffers: new BufferBudget(bufferBytesMax),
     heap: new BufferBudget(requestHeapBytes()),
     turn: new TurnBudget(),
+    pause,
     room: new ConnectionRoom(),
     anonymousLimiter: new AnonymousLimiter(),
     failedLogin: failedLogins(logger, 'http'),

@@ -19,6 +19,7 @@ import { percentDecode } from './format/bytes.js';
 import { endRefused, isArriving } from './middleware/closing.js';
 import { compressed, wantsGzip } from './format/coding.js';
 import type { Flush } from '../flush-audit.js';
+import { PeerMessage } from './peers/peer-requests.js';
 import type { ServerContext } from './context.js';
 import { accountOf, throttleStream } from './middleware/throttle.js';
 import { problemDocument, secondsToWait } from './format/problem.js';
@@ -183,6 +184,11 @@ export class Exchange {
   /** The memory and per-turn budgets for a streamed response to this client. */
   get budgets(): StreamBudgets {
     return { buffers: this.#context.buffers, holder: this.#holder, turn: this.#context.turn };
+  }
+
+  /** Throws `busy` during CLIENT PAUSE. A request that another replica has admitted goes on: the pause waits for it there. */
+  checkPause(needs: 'read' | 'write', writes: () => boolean): void {
+    if (!(this.request.raw instanceof PeerMessage)) this.#context.pause.admit(this, needs, writes);
   }
 
   /** Calls `listener` once the response has ended, or the client has gone. */

@@ -172,12 +172,13 @@ export function route<const F extends Fields = Fields>(
       if (engineNeed !== undefined) refuseItemFields(exchange, body, keyspace, expires);
       for (const [name, read] of others) values[name] = read(exchange, body, keyspace);
       if (needs === 'read' || needs === 'write') {
-        const { uses } = declared;
+        const used = (): readonly Used[] => [declared.uses?.(values as ValuesOf<F>) ?? {}].flat();
         exchange.checkRights = () => {
           if (exchange.principal.unlimited) return;
-          for (const used of [uses?.(values as ValuesOf<F>) ?? {}].flat()) checkUse(exchange, needs, keyspace, used);
+          for (const each of used()) checkUse(exchange, needs, keyspace, each);
         };
         exchange.checkRights();
+        exchange.checkPause(needs, () => used().some(({ kind }) => kind !== 'read'));
       }
       const run = (): void => handle(exchange, values as ValuesOf<F>, keyspace);
       if (keyspace.unwritten === undefined || perKeyspace !== true) return run();

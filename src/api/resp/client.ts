@@ -8,6 +8,7 @@ import type { Scheduler } from '../../base/scheduler.js';
 import type { Semaphore } from '../../base/semaphore.js';
 import type { Shares } from '../../base/shares.js';
 import type { KeyString } from '../../kv/types.js';
+import type { ClientOrders } from '../../replica/client-orders.js';
 import type { Keyspace, Router } from '../../replica/router.js';
 import type { BlockedCalls } from '../../replica/streams/blocking/blocked-calls.js';
 import type { PubSub } from '../../replica/streams/pubsub/pubsub.js';
@@ -84,6 +85,7 @@ export interface ServerView {
   readonly sentinel: SentinelMonitor;
   readonly yieldedSlots: YieldedSlots;
   readonly pause: Pause;
+  readonly orders: ClientOrders;
   readonly watched: WatchedKeys;
   readonly argumentHeap: ArgumentHeap;
   /** Sends heartbeats if they are due. Loops over many arguments or commands call it. */

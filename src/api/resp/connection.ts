@@ -44,7 +44,7 @@ import { Watches, type Transaction } from './transaction.js';
 import type { ClientSocket } from './types.js';
 import { asReadError, isOfLocalCopy } from '../../replica/damage-errors.js';
 import { countsUses, withoutUses } from '../../kv/eviction/no-touch.js';
-import { touches } from './metadata.js';
+import { touches, writes } from './metadata.js';
 import type { Dot } from '../../base/dot.js';
 
 /**
@@ -247,6 +247,17 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
 
   get blocked(): boolean {
     return this.#dispatcher.waits || this.#data.blocking?.isBlocked === true || this.server.pause.has(this);
+  }
+
+  /** True while a write has begun and has no result. A blocked command does not count: a pause holds back its pop. */
+  get hasOpenWrites(): boolean {
+    const { slots } = this.replies;
+    const end = slots.tail - Number(this.#data.blocking?.isBlocked === true);
+    for (let token = slots.head; token < end; token++) {
+      const command = slots.phase(token) === PHASE.pending ? slots.command(token) : null;
+      if (command !== null && (command.kind === 'write' || writes(command))) return true;
+    }
+    return false;
   }
 
   sessionIn(keyspace: Keyspace): PlacedSession | null {

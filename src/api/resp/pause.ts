@@ -1,12 +1,11 @@
 import { backgroundScheduler } from '../../base/scheduler.js';
 import { performance } from '../../base/timers.js';
+import type { PauseMode } from '../../replica/client-orders.js';
 import { writes, type CommandMetadata } from './metadata.js';
 import type { Transaction } from './transaction.js';
 
 /** The longest delay of a Node.js timer. */
 const PAUSE_MS_MAX = 2 ** 31 - 1;
-
-export type PauseMode = 'write' | 'all';
 
 /** A connection whose next command waits for the end of the pause. */
 export interface Postponed {

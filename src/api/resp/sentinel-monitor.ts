@@ -520,8 +520,8 @@ export class SentinelMonitor {
   }
 
   /**
-   * A deposed Raft leader forwards requests, so most clients can stay. Those with a name must follow the master, because
-   * others look for them in its CLIENT LIST, as BullMQ does for workers. A subscriber stays: it would miss messages.
+   * A deposed Raft leader forwards requests, so most clients can stay. Those with a name, such as the workers of
+   * BullMQ, follow the master, which saves each of their commands a hop. A subscriber stays: it would miss messages.
    */
   #dismissNamedClients(keyspace: Keyspace): void {
     for (const client of this.#clientsOf(keyspace))

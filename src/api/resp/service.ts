@@ -9,6 +9,7 @@ import { systemScheduler, type Scheduler } from '../../base/scheduler.js';
 import { Semaphore } from '../../base/semaphore.js';
 import { Shares } from '../../base/shares.js';
 import { limitRepeats } from '../../observe/rate-limit.js';
+import { ClientOrders, type ClientOrder, type ClientPort } from '../../replica/client-orders.js';
 import { PARKED_MS_MAX } from '../../replica/groups/common/parked.js';
 import type { KeyString } from '../../kv/types.js';
 import type { Keyspace, Router } from '../../replica/router.js';
@@ -32,6 +33,7 @@ import { Lookups } from './lookups.js';
 import { usedMemoryBytes } from './memory.js';
 import { Monitors } from './monitors.js';
 import { Notifications } from './notifications.js';
+import { obey } from './obey.js';
 import { Pause } from './pause.js';
 import { Rate } from './rate.js';
 import { countEvicted, countExpired, NONE_EXPIRED } from './removed-keys.js';
@@ -58,7 +60,7 @@ const WARNING_MS = 1000;
 const FIRST_CLIENT_ID = { min: 1e13, max: 9e13 } as const;
 
 /** Serves the Redis protocol on the sockets that it is given, and holds the state that their connections share. */
-export class RespService implements ConnectionHost {
+export class RespService implements ConnectionHost, ClientPort {
   readonly router: Router;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
@@ -112,6 +114,7 @@ export class RespService implements ConnectionHost {
   readonly sentinel: SentinelMonitor;
   readonly yieldedSlots: YieldedSlots;
   readonly pause = new Pause((isPaused) => this.blockedCalls.setPaused(isPaused));
+  readonly orders: ClientOrders;
   readonly watched = new WatchedKeys();
   readonly keyCounts = new KeyCounts(this);
   readonly infoSamples = new InfoSamples(usedMemoryBytes());
@@ -121,6 +124,7 @@ export class RespService implements ConnectionHost {
   readonly failedLogin: FailedLogin;
   readonly flushAudit: FlushAudit;
   readonly #stopWatching: () => void;
+  readonly #stopObeying: () => void;
   readonly #stopListening: (() => void) | undefined;
   readonly #stopDismissing: (() => void) | undefined;
   /** The traffic of connections that have been closed. */
@@ -149,6 +153,8 @@ export class RespService implements ConnectionHost {
     this.flushAudit = new FlushAudit(this.#logger, clock, scheduler);
     this.failedLogin = failedLogins(this.#logger, 'redis');
     this.#stopWatching = this.access.watch(() => this.#onRightsChanged());
+    this.orders = router.clientOrders ?? new ClientOrders({ self: router.self, scheduler, timeoutMs: downAfterMs });
+    this.#stopObeying = this.orders.attach(this);
     const connections = options.connectionsMax ?? RESP_LIMITS.connections;
     this.limits = { ...RESP_LIMITS, connections, ...options.limits };
     this.scanLimits = { ...PROTOCOL_LIMITS, lineBytesMax: this.limits.inlineBytes, authenticated: true };
@@ -177,6 +183,14 @@ export class RespService implements ConnectionHost {
       if (this.router.departure?.isFenced === true) connection.dismiss();
       else connection.release();
     }
+  }
+
+  obey(order: ClientOrder): readonly string[] {
+    return obey(this, order);
+  }
+
+  get hasOpenWrites(): boolean {
+    return [...this.#connections].some(({ hasOpenWrites }) => hasOpenWrites);
   }
 
   startTracking(): Tracking {
@@ -348,6 +362,7 @@ export class RespService implements ConnectionHost {
 
   #stop(): void {
     this.#stopWatching();
+    this.#stopObeying();
     this.#stopListening?.();
     this.#stopDismissing?.();
     this.lastingSettings.stop();

@@ -64,6 +64,34 @@ t.test('ACL SETUSER creates the first user, if that is an administrator', async 
   redis.close();
 });
 
+t.test('CLIENT PAUSE refuses HTTP writes at another replica, and a new password ends a watch there', async (t) => {
+  const options = { dataDir: testDirectory(t), auth: { password: PASSWORD } };
+  await using cluster = await createCluster({ topology: await topologyWith(options, 2) });
+  await untilReady(cluster.nodes);
+  const [first, second] = nodesOf(cluster);
+  const admin = basic('admin');
+  const redis = await RawClient.open(Number(first.endpoints.redis?.split(':').at(-1)));
+  t.teardown(() => redis.close());
+  await redis.ask('AUTH', 'admin', PASSWORD);
+  const statuses = async (): Promise<readonly number[]> => [
+    (await ask(second, 'PUT /kv/k', admin, { value: 'v' })).status,
+    (await ask(second, 'POST /commands', admin, { command: ['STRLEN', 'k'] })).status,
+  ];
+  t.strictSame(await statuses(), [201, 200]);
+  t.equal(await redis.ask('CLIENT', 'PAUSE', '60000', 'WRITE'), '+OK\r\n');
+  t.strictSame(await statuses(), [503, 200]);
+  t.equal(await redis.ask('CLIENT', 'UNPAUSE'), '+OK\r\n');
+  t.strictSame(await statuses(), [200, 200]);
+
+  await ask(first, 'POST /admin/users', admin, { name: 'bob', password: PASSWORD });
+  const watch = await fetch(`${second.endpoints.http}/watch?prefix=k`, { headers: basic('bob') });
+  t.equal(watch.status, 200);
+  t.equal(await redis.ask('ACL', 'SETUSER', 'bob', 'resetpass', '>another one'), '+OK\r\n');
+  t.matchStrict(await watch.text(), /forbidden/);
+  t.equal(await redis.ask('ACL', 'SETUSER', 'admin', '>another one'), '+OK\r\n', 'its own connection gets the reply');
+  t.equal(await redis.untilClosed(), '');
+});
+
 t.test('the first user closes the cluster, and a change holds on every replica', async (t) => {
   const topology = await topologyWith({ dataDir: testDirectory(t) });
   const cluster = await createCluster({ topology });

@@ -1,12 +1,15 @@
 import { anyNumber, integer, multiple, oneOf, optional, string, word } from '../../../commands/syntax.js';
 import type { Client } from '../client.js';
 import { describeClient } from '../describe-client.js';
-import { NOT_AN_INTEGER, SYNTAX_ERROR } from '../replies.js';
+import { subcommandNamed } from '../metadata.js';
+import { SYNTAX_ERROR } from '../replies.js';
 import type { ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
 import type { RespCommand } from './command.js';
 import { nameError } from './handshake.js';
-import { container, cString, type Subcommand } from './subcommands.js';
+import { mustWait, runAtOnce, runEverywhere } from './orders.js';
+import { planKill, planList, planPause, planUnblock, planUnpause, type Planner } from './other-clients.js';
+import { container, subcommandRefusal, type Subcommand } from './subcommands.js';
 import { TRACKING_SUBCOMMANDS } from './tracking.js';
 
 function setName(client: Client, request: Request, out: ReplyWriter): void {
@@ -24,69 +27,6 @@ function setInfo(client: Client, request: Request, out: ReplyWriter): void {
   if (error !== null) return out.error(error);
   client[isName ? 'libName' : 'libVersion'] = request.byteString(3);
   out.ok();
-}
-
-function list(client: Client, request: Request, out: ReplyWriter): void {
-  let wanted: ((other: Client) => boolean) | null = () => true;
-  if (request.is(2, 'type') && request.count === 4) {
-    const filter = ofType(request, 3);
-    if (typeof filter === 'string') {
-      out.error(filter);
-      return;
-    }
-    wanted = filter;
-  } else if (request.count > 3 && request.is(2, 'id')) {
-    const ids = new Set<number>();
-    for (let at = 3; at < request.count; at++) {
-      const id = request.integer(at);
-      if (id === null) {
-        out.error('ERR Invalid client ID');
-        return;
-      }
-      ids.add(Number(id));
-    }
-    wanted = ({ id }) => ids.has(id);
-  } else if (request.count !== 2) {
-    wanted = null;
-  }
-  if (wanted === null) out.error('ERR syntax error');
-  else
-    out.verbatim(
-      [...client.server.clients()]
-        .filter(wanted)
-        .map((other) => `${describeClient(other)}\n`)
-        .join(''),
-    );
-}
-
-function pause(client: Client, request: Request, out: ReplyWriter): void {
-  const timeout = request.integer(2);
-  const mode = request.count === 3 ? 'all' : (['write', 'all'] as const).find((word) => request.is(3, word));
-  if (request.count > 4) out.error(unknownForm('PAUSE'));
-  else if (mode === undefined) out.error('ERR CLIENT PAUSE mode must be WRITE or ALL');
-  else if (timeout === null) out.error('ERR timeout is not an integer or out of range');
-  else if (timeout < 0n) out.error('ERR timeout is negative');
-  else {
-    client.server.pause.begin(Number(timeout), mode);
-    out.ok();
-  }
-}
-
-function unblock(client: Client, request: Request, out: ReplyWriter): void {
-  const id = request.integer(2);
-  const withError = request.count === 4 && request.is(3, 'error');
-  if (request.count > 4) out.error(unknownForm('UNBLOCK'));
-  else if (request.count === 4 && !withError && !request.is(3, 'timeout')) {
-    out.error('ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR');
-  } else if (id === null) out.error(NOT_AN_INTEGER.message);
-  else {
-    const target = [...client.server.clients()].find((other) => BigInt(other.id) === id);
-    out.integer(Number(target?.unblock(withError) === true));
-  }
-}
-
-function unknownForm(name: string): string {
-  return `ERR unknown subcommand or wrong number of arguments for '${name}'. Try CLIENT HELP.`;
 }
 
 /** A subcommand that turns a mode of the connection on or off. */
@@ -111,84 +51,21 @@ function reply(client: Client, request: Request, out: ReplyWriter): void {
 const FACTS = { flags: ['noscript', 'loading', 'stale'] } as const;
 const ADMIN = { flags: ['admin', 'noscript', 'loading', 'stale'] } as const;
 
-type Filter = (other: Client) => boolean;
+const PLANNERS: Readonly<Record<string, Planner>> = {
+  'client|kill': planKill,
+  'client|list': planList,
+  'client|pause': planPause,
+  'client|unblock': planUnblock,
+  'client|unpause': planUnpause,
+};
 
-const TYPES = ['normal', 'master', 'replica', 'slave', 'pubsub'];
-
-/** The filter for the client type in argument `at`, or an error line if there is no such type. */
-function ofType(request: Request, at: number): Filter | string {
-  const type = TYPES.find((name) => request.is(at, name));
-  if (type === undefined) return `ERR Unknown client type '${cString(request.byteString(at))}'`;
-  return ({ subscriber }) => type === (subscriber.active ? 'pubsub' : 'normal');
-}
-
-/** The filter for one option of CLIENT KILL, or an error line. */
-function filterOf(client: Client, request: Request, at: number): Filter | string {
-  const value = request.byteString(at + 1);
-  if (request.is(at, 'id')) {
-    const id = request.integer(at + 1);
-    if (id === null || id < 1n) return 'ERR client-id should be greater than 0';
-    return (other) => BigInt(other.id) === id;
-  }
-  if (request.is(at, 'maxage')) {
-    const seconds = request.integer(at + 1);
-    if (seconds === null) return 'ERR maxage is not an integer or out of range';
-    if (seconds < 1n) return 'ERR maxage should be greater than 0';
-    const nowMs = client.server.clock.monotonicMs();
-    return ({ connectedAtMs }) => nowMs - connectedAtMs >= 1000 * Number(seconds);
-  }
-  if (request.is(at, 'type')) return ofType(request, at + 1);
-  if (request.is(at, 'addr')) return ({ address }) => address === value;
-  if (request.is(at, 'laddr')) return ({ localAddress }) => localAddress === value;
-  if (request.is(at, 'user')) {
-    const isKnown = value === 'default' || client.server.access.users.some(({ name }) => name === value);
-    return isKnown
-      ? ({ principal }) => (principal.user ?? 'default') === value
-      : `ERR No such user '${cString(value)}'`;
-  }
-  return SYNTAX_ERROR.message;
-}
-
-/** Disconnects a client. A client that kills itself still gets its reply. */
-function end(client: Client, other: Client): void {
-  if (other === client) client.closing = true;
-  else other.kill();
-}
-
-/** CLIENT KILL address, or CLIENT KILL option value … */
-function kill(client: Client, request: Request, out: ReplyWriter): void {
-  const clients = [...client.server.clients()];
-  if (request.count === 3) {
-    const wanted = request.byteString(2);
-    const found = clients.find(({ address }) => address === wanted);
-    if (found === undefined) {
-      out.error('ERR No such client');
-      return;
-    }
-    end(client, found);
-    client.server.audit(client, 'clientKill', { address: wanted }, 'ok');
-    out.ok();
-    return;
-  }
-  const filters: Filter[] = [];
-  let skipMe = true;
-  for (let at = 2; at < request.count; at += 2) {
-    const isSkipMe = at + 1 < request.count && request.is(at, 'skipme');
-    if (isSkipMe && (request.is(at + 1, 'yes') || request.is(at + 1, 'no'))) {
-      skipMe = request.is(at + 1, 'yes');
-      continue;
-    }
-    const filter = at + 1 < request.count ? filterOf(client, request, at) : SYNTAX_ERROR.message;
-    if (typeof filter === 'string') {
-      out.error(filter);
-      return;
-    }
-    filters.push(filter);
-  }
-  const ended = clients.filter((other) => !(skipMe && other === client) && filters.every((fits) => fits(other)));
-  for (const other of ended) end(client, other);
-  client.server.audit(client, 'clientKill', { clients: ended.map(({ id }) => id).slice(0, 100) }, 'ok');
-  out.integer(ended.length);
+/** Runs a subcommand about other connections, unless `laterFor` has taken it. */
+function ordering(planner: Planner): Subcommand['run'] {
+  return (client, request, out) => {
+    const plan = planner(client, request);
+    if (typeof plan === 'string') out.error(plan);
+    else runAtOnce(client, plan, out);
+  };
 }
 
 const SUBCOMMANDS: readonly Subcommand[] = [
@@ -254,7 +131,7 @@ const SUBCOMMANDS: readonly Subcommand[] = [
       '* MAXAGE <seconds>: connections that are at least that old',
       '* SKIPME (YES|NO): whether the current connection is spared (default: yes).',
     ],
-    run: kill,
+    run: ordering(planKill),
   },
   {
     ...ADMIN,
@@ -270,7 +147,7 @@ const SUBCOMMANDS: readonly Subcommand[] = [
       '[TYPE (NORMAL|MASTER|REPLICA|PUBSUB)] | [ID <client-id> ...]',
       'Return information about client connections, or about those of a type, or with these IDs.',
     ],
-    run: list,
+    run: ordering(planList),
   },
   {
     ...ADMIN,
@@ -301,9 +178,9 @@ const SUBCOMMANDS: readonly Subcommand[] = [
     summary: 'Stop processing commands from clients for some time',
     help: [
       '<timeout> [WRITE|ALL]',
-      'Let commands of the clients of this replica wait for <timeout> milliseconds: all (default), or those that write.',
+      'Let commands of all clients wait for <timeout> milliseconds: all (default), or those that write.',
     ],
-    run: pause,
+    run: ordering(planPause),
   },
   {
     ...FACTS,
@@ -344,7 +221,7 @@ const SUBCOMMANDS: readonly Subcommand[] = [
     since: '5.0.0',
     summary: 'Unblock a client blocked in a blocking command from a different connection',
     help: ['<client-id> [TIMEOUT|ERROR]', 'End the blocking command of the client, as on timeout or with an error.'],
-    run: unblock,
+    run: ordering(planUnblock),
   },
   {
     ...ADMIN,
@@ -353,14 +230,11 @@ const SUBCOMMANDS: readonly Subcommand[] = [
     since: '6.2.0',
     summary: 'Resume processing of clients that were paused',
     help: ['', 'End the pause that CLIENT PAUSE has begun.'],
-    run: ({ server }, _request, out) => {
-      server.pause.end();
-      out.ok();
-    },
+    run: ordering(planUnpause),
   },
 ];
 
-export const CLIENT: RespCommand = container(
+const CONTAINER = container(
   {
     name: 'client',
     followsWakeUps: true,
@@ -373,3 +247,13 @@ export const CLIENT: RespCommand = container(
   },
   SUBCOMMANDS,
 );
+
+export const CLIENT: RespCommand = {
+  ...CONTAINER,
+  laterFor(client, request) {
+    if (subcommandRefusal(CONTAINER, request) !== null) return null;
+    const plan = PLANNERS[subcommandNamed(CONTAINER, request)?.name ?? '']?.(client, request);
+    if (typeof plan !== 'object' || !mustWait(client, plan)) return null;
+    return { ...CONTAINER, kind: 'later', run: () => runEverywhere(client, plan) };
+  },
+};

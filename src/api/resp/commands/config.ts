@@ -10,6 +10,7 @@ import type { Request } from '../request.js';
 import { Settings } from '../settings.js';
 import type { Transaction } from '../transaction.js';
 import type { Answer, RespCommand } from './command.js';
+import { mustWait, runAtOnce, runEverywhere, type OrderPlan } from './orders.js';
 import { decidesData, SETTINGS } from './settings.js';
 import { container, cString, type Subcommand } from './subcommands.js';
 
@@ -104,10 +105,32 @@ function apply(client: Client, { names, values }: Change): Promise<void> | null 
 function set(client: Client, request: Request, out: ReplyWriter): void {
   const change = changeOf(client, request);
   if (typeof change === 'string') return out.error(change);
+  if (client.server.router.system === undefined) return runAtOnce(client, planWithoutSystem(client, change), out);
   const storing = apply(client, change);
   // The reply of EXEC is already written, so only closing the connection can withhold an untrue OK.
   if (storing !== null) client.holdReplies(storing.catch(() => client.destroy()));
   out.ok();
+}
+
+/** A cluster without a system group stores no settings, so each replica is told. */
+function planWithoutSystem(client: Client, { names, values }: Change): OrderPlan {
+  return {
+    name: 'CONFIG SET',
+    order: { kind: 'configure', values: [...values] },
+    isLocal: values.size === 0,
+    audit: (_results, result) => client.server.audit(client, 'configSet', { names }, result),
+    answer: (out) => out.ok(),
+  };
+}
+
+/** The work of a valid CONFIG SET whose reply depends on other replicas; null for any other request of CONFIG. */
+function workOf(client: Client, request: Request): (() => Promise<Answer>) | null {
+  const decision = decisionOf(client, request);
+  if (decision !== null) return () => setByMajority(client, decision);
+  if (client.server.router.system !== undefined || !request.is(1, 'set')) return null;
+  const change = changeOf(client, request);
+  const plan = typeof change === 'string' ? null : planWithoutSystem(client, change);
+  return plan !== null && mustWait(client, plan) ? () => runEverywhere(client, plan) : null;
 }
 
 /** The change of a valid CONFIG SET that decides over data; null for any other request of CONFIG. */
@@ -212,7 +235,7 @@ const CONTAINER = container(
 export const CONFIG: RespCommand = {
   ...CONTAINER,
   laterFor(client, request) {
-    const change = decisionOf(client, request);
-    return change && { ...CONTAINER, kind: 'later', run: () => setByMajority(client, change) };
+    const run = workOf(client, request);
+    return run && { ...CONTAINER, kind: 'later', run };
   },
 };

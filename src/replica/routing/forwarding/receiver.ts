@@ -39,6 +39,7 @@ import { answerIdleTime, IDLE_TIME_CALL, type IdleSeconds } from './idle-times.j
 import { stateOf } from './partial-state.js';
 import { encodePlainPutAnswer } from './plain-write.js';
 import { decodeRequest, NO_GROUP, type ForwardedRead, type ForwardedWrite } from './request.js';
+import { ORDER_METHOD } from '../../client-orders.js';
 import { asReadError } from '../../damage-errors.js';
 import type { FairShare } from '../../fair-share.js';
 import { withoutUses } from '../../../kv/eviction/no-touch.js';
@@ -95,6 +96,8 @@ interface CallAnswer {
 export class ForwardedRequests {
   /** The handler for forwarded HTTP API requests, which are refused while it is null. */
   apiHandler: ApiHandler | null = null;
+  /** The handler for the API requests that are orders (replica/client-orders.ts). */
+  orderHandler: ApiHandler | null = null;
   /** Called when a peer announces its shutdown. */
   onPeerStopping: (peer: ReplicaId) => void = () => undefined;
   /** The writes of peers that have no answer yet. */
@@ -168,8 +171,9 @@ export class ForwardedRequests {
   }
 
   #serveApi(from: ReplicaId, request: ApiRequest, answer: AnswerSender): void {
-    if (this.apiHandler === null) answer.api({ failed: `${this.#host.self} does not serve HTTP now`, sent: false });
-    else this.apiHandler(from, request, (outcome) => answer.api(outcome));
+    const handler = request.method === ORDER_METHOD ? this.orderHandler : this.apiHandler;
+    if (handler === null) answer.api({ failed: `${this.#host.self} does not serve HTTP now`, sent: false });
+    else handler(from, request, (outcome) => answer.api(outcome));
   }
 
   /**
