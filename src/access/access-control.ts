@@ -1,12 +1,15 @@
 import { createHmac, randomBytes } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
 import { systemClock, type Clock } from '../base/clock.js';
 import { KvorumError } from '../base/errors/error.js';
 import { systemScheduler, type Scheduler } from '../base/scheduler.js';
 import { TokenBuckets } from './token-buckets.js';
+import type { CommandCatalog } from './command-rules.js';
 import type { Requester } from './fair-queue.js';
 import type { Role } from './grants.js';
 import { Principal } from './principal.js';
 import { networkOf } from './quota.js';
+import { restrictionsOf } from './restrictions.js';
 import { hashToken, isPassword, passwordQueue, sameHash, tokenId } from './secrets.js';
 import type { KnownUsers, Token, User } from './users.js';
 
@@ -30,6 +33,8 @@ export interface AccessControlOptions {
   readonly anonymous: Role | null;
   /** The topology's bootstrap user, valid until the cluster has users. With null, access is open until then. */
   readonly first: User | null;
+  /** The commands that the rules of users name. Without it, a user with rules has no rights. */
+  readonly commands?: CommandCatalog;
   /** True if metrics can be read without authentication. Default: false. */
   readonly openMetrics?: boolean;
   /** True if Sentinel's discovery needs no authentication. Default: false. */
@@ -177,9 +182,15 @@ export class AccessControl {
         known = undefined;
       }
       const principal = known?.principal ?? new Principal(user.name, null, []);
-      principal.become(rightsOf(user), user.denied);
+      if (principal !== known?.principal || !isDeepStrictEqual(known.user, user)) this.#entitle(principal, user);
       this.#users.set(user.name, { created: user.created, principal, user });
     }
+  }
+
+  #entitle(principal: Principal, user: User): void {
+    const { commands } = this.#options;
+    if (user.disabled === true || (user.commands !== undefined && commands === undefined)) principal.become([]);
+    else principal.become(user.grants, restrictionsOf(user, commands ?? new Map()));
   }
 
   #followTokens(tokens: readonly Token[]): void {
@@ -197,7 +208,7 @@ export class AccessControl {
       const owner = this.#users.get(token.user);
       if (owner === undefined) continue;
       const principal = this.#tokens.get(token.id)?.principal ?? new Principal(token.user, token.id, []);
-      principal.become(rightsOf(owner.user), owner.user.denied);
+      principal.become(owner.principal.grants, owner.principal.restrictions);
       this.#tokens.set(token.id, { principal, token, owner });
     }
     this.#stopTimer();
@@ -337,8 +348,4 @@ function remember(verdicts: Map<string, string>, key: string, hash: string): voi
   verdicts.delete(key);
   if (verdicts.size >= VERIFIED_MAX) verdicts.delete(verdicts.keys().next().value ?? '');
   verdicts.set(key, hash);
-}
-
-function rightsOf({ disabled, grants }: User): User['grants'] {
-  return disabled === true ? [] : grants;
 }

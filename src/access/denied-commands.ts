@@ -2,24 +2,19 @@
 // need the role admin.
 
 import { KvorumError } from '../base/errors/error.js';
-import type { Role } from './grants.js';
 
-/** Each command with the ACL category that grants it in Redis, besides @all and @dangerous. */
-export const DENIABLE: ReadonlyMap<string, Role | null> = new Map([
-  ['flushall', 'write'],
-  ['flushdb', 'write'],
-  ['info', null],
-  ['keys', 'read'],
-  ['restore', 'write'],
-  ['role', null],
-  ['sort', 'write'],
-  ['sort_ro', 'read'],
+export const DENIABLE: ReadonlySet<string> = new Set([
+  'flushall',
+  'flushdb',
+  'info',
+  'keys',
+  'restore',
+  'role',
+  'sort',
+  'sort_ro',
 ]);
 
-/**
- * Stands among the denied commands of a user who may use no channel, as in Redis without the rule `&*`. It never stands
- * alone: a user without denials has the channels of its grants, as in the releases that ignore rules for channels.
- */
+/** Among the denied commands of a user that was stored below ACL_RULES_LEVEL, this name means `channels: []`. */
 export const CHANNELS = 'channels';
 
 export const FLUSHES: readonly string[] = ['flushall', 'flushdb'];
@@ -30,10 +25,10 @@ export const OVERRIDING: readonly string[] = ['acl|deluser', 'acl|setuser', 'con
 /** The names that stand for several commands in `kvorum user deny`. */
 const SETS: ReadonlyMap<string, readonly string[]> = new Map([
   ['flush', FLUSHES],
-  ['dangerous', [...DENIABLE.keys()]],
+  ['dangerous', [...DENIABLE]],
 ]);
 
-export const DENIABLE_NAMES: readonly string[] = [...SETS.keys(), ...DENIABLE.keys()];
+export const DENIABLE_NAMES: readonly string[] = [...SETS.keys(), ...DENIABLE];
 
 /** The commands that one of DENIABLE_NAMES stands for. Throws `bad_request` for another name. */
 export function commandsNamed(name: string): readonly string[] {
@@ -46,5 +41,5 @@ export function commandsNamed(name: string): readonly string[] {
 export function withDenied<T extends { readonly denied?: readonly string[] }>(user: T, commands: Iterable<string>): T {
   const { denied: _before, ...rest } = user;
   const denied = [...new Set(commands)].sort();
-  return (denied.every((name) => name === CHANNELS) ? rest : { ...rest, denied }) as T;
+  return (denied.length === 0 ? rest : { ...rest, denied }) as T;
 }

@@ -1,9 +1,12 @@
 import { isMoveKeyOf05 } from '../base/legacy-move-keys.js';
-import { CHANNELS, OVERRIDING } from './denied-commands.js';
+import { OVERRIDING } from './denied-commands.js';
 import { coversRange, isAdmin, rightsIn, type Grant, type KeyRights } from './grants.js';
+import { UNRESTRICTED, type Restrictions } from './restrictions.js';
 
 /** Stands for the channels in a question about rights. No keyspace has this name, so grants that name a keyspace do not cover them. */
 export const NO_KEYSPACE = '&';
+/** A name that no keyspace has, so that only a grant for all keyspaces covers it. */
+export const EVERY_KEYSPACE = '';
 
 /**
  * A client's authenticated identity and rights. Connections share the object and it is updated in place, so a revoked
@@ -16,18 +19,19 @@ export class Principal {
   readonly token: string | null;
   /** True for full access; the only check needed when there are no users. */
   unlimited = false;
-  /** True for the role admin. An administrator who is denied a command is not `unlimited`. */
+  /** True for the role admin. An administrator who is denied a command or a channel is not `unlimited`. */
   isAdmin = false;
   /** False once the user or token is gone, so that the client must authenticate again. */
   isKnown = true;
   #grants: readonly Grant[] = [];
-  #denied: readonly string[] = [];
+  #restrictions = UNRESTRICTED;
+  #denied: ReadonlySet<string> | null = null;
   readonly #rights = new Map<string, KeyRights>();
 
-  constructor(user: string | null, token: string | null, grants: readonly Grant[]) {
+  constructor(user: string | null, token: string | null, grants: readonly Grant[], restrictions = UNRESTRICTED) {
     this.user = user;
     this.token = token;
-    this.become(grants);
+    this.become(grants, restrictions);
   }
 
   get grants(): readonly Grant[] {
@@ -36,12 +40,16 @@ export class Principal {
 
   /** The commands that the principal may not run despite its grants. */
   get denied(): readonly string[] {
-    return this.#denied;
+    return this.#restrictions.denied;
+  }
+
+  get restrictions(): Restrictions {
+    return this.#restrictions;
   }
 
   /** True if a denial forbids the command or subcommand, which is named like `config|set`. */
   isDenied(command: string): boolean {
-    return this.#denied.length > 0 && (this.#denied.includes(command) || OVERRIDING.includes(command));
+    return this.#denied !== null && (this.#denied.has(command) || OVERRIDING.includes(command));
   }
 
   /** True if the client must authenticate before doing anything. */
@@ -49,12 +57,15 @@ export class Principal {
     return !this.isKnown || (this.user === null && this.#grants.length === 0);
   }
 
-  become(grants: readonly Grant[], denied: readonly string[] = []): void {
-    this.#denied = denied;
+  become(grants: readonly Grant[], restrictions = UNRESTRICTED): void {
+    const { channels, denied } = restrictions;
+    this.#restrictions = restrictions;
+    this.#denied = denied.length === 0 ? null : new Set(denied);
     this.#grants = grants;
     this.#rights.clear();
     this.isAdmin = isAdmin(grants);
-    this.unlimited = this.isAdmin && denied.length === 0;
+    this.unlimited =
+      this.isAdmin && denied.length === 0 && (channels?.some(({ prefix }) => prefix === undefined) ?? true);
   }
 
   /** Revokes this principal after its user or token was removed. */
@@ -67,7 +78,7 @@ export class Principal {
   rightsIn(keyspace: string): KeyRights {
     let rights = this.#rights.get(keyspace);
     if (rights === undefined) {
-      rights = rightsIn(keyspace === NO_KEYSPACE && this.isDenied(CHANNELS) ? [] : this.#grants, keyspace);
+      rights = rightsIn((keyspace === NO_KEYSPACE ? this.#restrictions.channels : null) ?? this.#grants, keyspace);
       this.#rights.set(keyspace, rights);
     }
     return rights;

@@ -48,6 +48,12 @@ const NO_USER: PasswordHash = {
   hash: randomBytes(HASH_BYTES).toString('base64'),
 };
 
+/** Hashes a user's next password. The same password keeps its hash, so that setting it again closes no connection. */
+export async function rehashPassword(password: string, kept: PasswordHash | null): Promise<PasswordHash> {
+  const isSame = kept !== null && (await passwordQueue.run(NEW_PASSWORDS, () => isPassword(password, kept)));
+  return isSame ? kept : await hashPassword(password);
+}
+
 /** Verifies a password off the event loop, in about a tenth of a second. Call it from a `passwordQueue` task. */
 export async function isPassword(password: string, kept: PasswordHash | null): Promise<boolean> {
   const { cost, hash, salt } = kept ?? NO_USER;

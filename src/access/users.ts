@@ -1,4 +1,5 @@
 import { KvorumError } from '../base/errors/error.js';
+import { CHANNELS } from './denied-commands.js';
 import { isAdmin, type Grant } from './grants.js';
 import type { PasswordHash } from './secrets.js';
 
@@ -9,6 +10,10 @@ export interface User {
   readonly grants: readonly Grant[];
   /** The commands that the user may not run despite its grants (denied-commands.ts); absent if there are none. */
   readonly denied?: readonly string[];
+  /** The rules of ACL SETUSER (command-rules.ts), outside of which the user runs no command; absent if its grants decide. */
+  readonly commands?: readonly string[];
+  /** The prefixes of the user's channels, the empty one for all; absent if its grants decide. */
+  readonly channels?: readonly string[];
   /** Set while the user may not authenticate. */
   readonly disabled?: true;
 }
@@ -34,8 +39,14 @@ export interface KnownUsers {
 }
 
 /** True if the user can log in by password and manage the users. */
-export function managesUsers({ denied, disabled, grants, password }: User): boolean {
-  return isAdmin(grants) && denied === undefined && password !== null && disabled !== true;
+export function managesUsers({ commands, denied = [], disabled, grants, password }: User): boolean {
+  const hasAllCommands = commands === undefined && denied.every((name) => name === CHANNELS);
+  return isAdmin(grants) && hasAllCommands && password !== null && disabled !== true;
+}
+
+/** True if the user has rules that replicas enforce only from ACL_RULES_LEVEL on. */
+export function hasAclRules({ channels, commands }: User): boolean {
+  return channels !== undefined || commands !== undefined;
 }
 
 export const USERS_MAX = 10_000;

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { savedUser } from '../backup/access.js';
 import { optionsOf, type ClusterSettings, type SavedKeyspace } from '../backup/settings.js';
-import { DENIALS_LEVEL } from '../kv/feature-level.js';
+import { ACL_RULES_LEVEL, DENIALS_LEVEL } from '../kv/feature-level.js';
 import { historyText } from '../replica/routing/position/text.js';
 import type { Keyspace, Router } from '../replica/router.js';
 
@@ -18,9 +18,9 @@ export function catchUp({ system }: Router): Promise<boolean> {
 }
 
 /** A cluster that has just started is about to reach its level, unless it waits for a replica. */
-function takesDenials({ featureLevel: level }: Router): boolean {
+function reaches({ featureLevel: level }: Router, needed: number): boolean {
   if (level === undefined) return false;
-  return level.current >= DENIALS_LEVEL || (level.supported >= DENIALS_LEVEL && level.waitsFor.length === 0);
+  return level.current >= needed || (level.supported >= needed && level.waitsFor.length === 0);
 }
 
 /** See `SavedKeyspace.lineage`; null while it is unknown. */
@@ -58,7 +58,8 @@ export function settingsOf(router: Router, current: boolean): ClusterSettings {
       // Only a hash of the replicas' shared secret leaves the cluster.
       realm: secret === null ? null : createHash('sha256').update(`realm ${secret}`).digest('hex').slice(0, 32),
       current,
-      ...(takesDenials(router) && { takes_denials: true }),
+      ...(reaches(router, DENIALS_LEVEL) && { takes_denials: true }),
+      ...(reaches(router, ACL_RULES_LEVEL) && { takes_rules: true }),
       users: users.map(({ created: _created, ...user }) => savedUser(user)),
       tokens,
     },

@@ -1,13 +1,10 @@
 /** The checks that both client protocols apply to requests for function libraries. */
-import type { Principal } from '../access/principal.js';
+import { EVERY_KEYSPACE, type Principal } from '../access/principal.js';
 import { KvorumError } from '../base/errors/error.js';
 import { FUNCTIONS_LEVEL } from '../kv/feature-level.js';
 import type { Router } from '../replica/router.js';
 import type { FunctionControl } from '../replica/system-control.js';
 import { admitCall } from './call-checks.js';
-
-/** A name that no keyspace has, so that only a grant for all keyspaces covers it. */
-const EVERY_KEYSPACE = '';
 
 /**
  * Whether the user may read the code of libraries, or change them. A library runs in every keyspace, present and future,

@@ -1,8 +1,9 @@
 import { Buffer } from 'node:buffer';
+import { isCommandRule } from '../access/command-rules.js';
 import { CHANNELS, DENIABLE, withDenied } from '../access/denied-commands.js';
 import { ROLES, type Grant } from '../access/grants.js';
 import type { PasswordHash } from '../access/secrets.js';
-import { checkedUserName, type Token, type User } from '../access/users.js';
+import { checkedUserName, hasAclRules, type Token, type User } from '../access/users.js';
 import { KvorumError } from '../base/errors/error.js';
 
 /** Users and tokens as a backup holds them: with the hashes of their secrets, never the secrets. */
@@ -46,25 +47,32 @@ function isTime(value: unknown): value is number {
   return typeof value === 'number' && value >= 0 && value <= 8.64e15; // The upper limit of a JavaScript Date.
 }
 
+function isText(value: unknown): value is string {
+  return typeof value === 'string';
+}
+
 function isTextOrAbsent(value: unknown): value is string | undefined {
   return value === undefined || typeof value === 'string';
 }
 
 /**
- * A user as backups hold and send it. Releases before 0.9 drop unknown fields, so the grants of a user with denials move
- * into one, too: such a release then restores the user without rights, and not without its denials.
+ * A user as backups hold and send it. Earlier releases drop unknown fields, so the grants of a user with denials or ACL rules
+ * move into one, too: such a release then restores the user without rights, and not without its restrictions.
  */
 export function savedUser(user: User): User {
-  const { denied, grants, ...rest } = user;
-  const saved = { ...rest, grants: [], restricted: { grants, denied } };
-  return denied === undefined ? user : saved;
+  const { channels, commands, denied, grants, ...rest } = user;
+  const field = hasAclRules(user) ? 'ruled' : 'restricted';
+  const saved = { ...rest, grants: [], [field]: { grants, denied, commands, channels } };
+  return denied === undefined && !hasAclRules(user) ? user : saved;
 }
 
 function checkedUser(value: unknown): User {
   const members = membersOf('user', value);
-  const { disabled, name: given, password, restricted = members } = members;
+  const { disabled, name: given, password, restricted = members, ruled = restricted } = members;
   const name = checkedUserName(given);
-  const { denied = [], grants } = membersOf(`restrictions of user ${name}`, restricted);
+  const { channels, commands: rules, denied = [], grants } = membersOf(`restrictions of user ${name}`, ruled);
+  need(rules === undefined || (Array.isArray(rules) && rules.every(isCommandRule)), `ACL rule of user ${name}`);
+  need(channels === undefined || (Array.isArray(channels) && channels.every(isText)), `channel of user ${name}`);
   const commands = listOf(`denied commands of user ${name}`, denied);
   need(
     commands.every(
@@ -77,6 +85,8 @@ function checkedUser(value: unknown): User {
     name,
     password: password === null ? null : checkedHash(`password hash of user ${name}`, password),
     grants: listOf(`grants of user ${name}`, grants).map((grant) => checkedGrant(`grant of user ${name}`, grant)),
+    ...(rules !== undefined && { commands: rules }),
+    ...(channels !== undefined && { channels }),
     ...(disabled === true && { disabled }),
   };
   return withDenied(user, commands);

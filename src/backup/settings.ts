@@ -21,6 +21,8 @@ export interface SavedAccess extends SavedUsers {
   readonly current: boolean;
   /** True if the cluster can restore users that are denied commands. */
   readonly takes_denials?: true;
+  /** True if the cluster can restore users with rules about commands and channels. */
+  readonly takes_rules?: true;
 }
 
 /** Users, tokens and keyspace options: the answer of GET /admin/backup/settings. */

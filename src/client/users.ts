@@ -42,6 +42,10 @@ export interface UserView {
   readonly disabled: boolean;
   /** The Redis commands that the user is denied despite its grants; absent if there are none. */
   readonly denied?: readonly string[];
+  /** The rules of ACL SETUSER that limit the user's commands; absent if there are none. */
+  readonly commands?: readonly string[];
+  /** The prefixes of the user's channels, the empty one for all; absent if its grants decide. */
+  readonly channels?: readonly string[];
   /** The number of the user's tokens. */
   readonly tokens: number;
 }

@@ -1,5 +1,6 @@
 import { NO_KEYSPACE, type Principal } from '../access/principal.js';
 import type { ScriptCaller, ScriptRights } from '../kv/script-caller.js';
+import { wordOf } from './arguments.js';
 
 const EVERYTHING: readonly string[] = [''];
 
@@ -25,6 +26,9 @@ export function callerMay(
   return rights === null || rights[action].some((prefix) => name.startsWith(prefix));
 }
 
-export function isDeniedTo({ rights }: ScriptCaller, command: string): boolean {
-  return rights?.denied?.includes(command) === true;
+/** The name of the command, or of the subcommand in its first argument, if the caller is denied it; otherwise null. */
+export function deniedName({ rights }: ScriptCaller, command: string, first: Uint8Array | undefined): string | null {
+  if (rights?.denied === undefined) return null;
+  const subcommand = `${command}|${wordOf(first)}`;
+  return rights.denied.find((name) => name === command || name === subcommand) ?? null;
 }

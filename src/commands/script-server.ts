@@ -16,7 +16,7 @@ import { LIBRARY_ROLES } from './libraries.js';
 import { memoryUsage, usageError } from './memory-usage.js';
 import { isError, NOT_AN_INTEGER, NOT_IN_SCRIPTS, wrongArity, type ErrorReply } from './replies.js';
 import { sizeOfReply } from './reply-limit.js';
-import { callerMay, isDeniedTo } from './script-caller.js';
+import { callerMay, deniedName } from './script-caller.js';
 import { answerPubSub, countReceivers } from './script-channels.js';
 import type { ScriptReplica } from './script-replica.js';
 import { timeReply, type RequestTime } from './script-time.js';
@@ -170,7 +170,8 @@ export class ScriptCommands implements ScriptServer {
    * read-only.
    */
   call(name: string, args: readonly Uint8Array[]): Reply {
-    if (isDeniedTo(this.#caller, name)) return noCommand(name);
+    const denied = deniedName(this.#caller, name, args[0]);
+    if (denied !== null) return noCommand(denied);
     const host = this.#host;
     const spec = host.commands.get(name);
     if (spec === undefined) return this.#callServer(name, args);
@@ -306,7 +307,7 @@ export class ScriptCommands implements ScriptServer {
     const right = SERVER_COMMANDS.get(name);
     if (spec === undefined && right === undefined) return null;
     if (caller.rights === null) return true;
-    if (isDeniedTo(caller, name)) return false;
+    if (deniedName(caller, name, args[0]) !== null) return false;
     this.budget.charge(SERVER_COMMAND_WORK * (1 + args.length));
     const mayWrite = (key: string): boolean => callerMay(caller, 'write', key);
     if (spec !== undefined) {

@@ -3,6 +3,7 @@ import type { ReplicaId } from '../base/brand.js';
 import type { PeerVersions } from '../base/releases.js';
 import { ClientOrders, ORDER_METHOD, type ClientOrdersOptions } from '../replica/client-orders.js';
 import type { Replica } from '../replica/loop/replica.js';
+import type { ApiHandler } from '../replica/router.js';
 
 /** Connects a replica's client orders to its peer links. `members` lists all replicas of the cluster. */
 export function linkClientOrders(
@@ -23,11 +24,10 @@ export function linkClientOrders(
       ),
   };
   const orders = new ClientOrders({ self, ...timing, peers });
-  forwarding.requests.orderHandler = (_from, { body }, done) =>
-    void orders
-      .serve(body ?? Buffer.alloc(0))
-      .then((answer) =>
-        done(typeof answer === 'string' ? { failed: answer, sent: true } : { status: 200, headers: {}, body: answer }),
-      );
+  const respond = async (body: Uint8Array | null, done: Parameters<ApiHandler>[2]): Promise<void> => {
+    const answer = await orders.serve(body ?? Buffer.alloc(0));
+    done(typeof answer === 'string' ? { failed: answer, sent: true } : { status: 200, headers: {}, body: answer });
+  };
+  forwarding.requests.orderHandler = (_from, { body }, done) => void respond(body, done);
   return orders;
 }

@@ -1,5 +1,6 @@
 import { AccessControl, type AccessControlOptions } from '../access/access-control.js';
 import type { User } from '../access/users.js';
+import { COMMANDS } from '../api/resp/commands/registry.js';
 import { systemClock } from '../base/clock.js';
 import { systemScheduler } from '../base/scheduler.js';
 import { KvorumError } from '../base/errors/error.js';
@@ -42,6 +43,7 @@ export class ReplicaAccess {
     const { anonymous, openMetrics, openSentinel } = topology.auth;
     this.control = new AccessControl({
       anonymous: anonymous === 'none' ? null : anonymous,
+      commands: COMMANDS.acl.catalog,
       openMetrics,
       openSentinel,
       first,

@@ -82,6 +82,9 @@ export const LEASES_LEVEL = 7;
 /** The feature level from which a user can be denied commands, which earlier releases would let it run. */
 export const DENIALS_LEVEL = 8;
 
+/** The feature level from which a user can have rules about commands and channels, which earlier releases would ignore. */
+export const ACL_RULES_LEVEL = 9;
+
 /** The feature level from which TIME and PUBLISH are calls of their transaction (commands/queued-calls.ts). */
 export const QUEUED_CALLS_LEVEL = 8;
 

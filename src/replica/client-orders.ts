@@ -24,7 +24,12 @@ export type ClientFilter =
 /** The results of `list` are lines of CLIENT LIST, and those of `kill` and `unblock` the ids of the affected connections. */
 export type ClientOrder =
   | { readonly kind: 'list'; readonly filters: readonly ClientFilter[] }
-  | { readonly kind: 'kill'; readonly filters: readonly ClientFilter[]; readonly sender: number; readonly skipsSender: boolean }
+  | {
+      readonly kind: 'kill';
+      readonly filters: readonly ClientFilter[];
+      readonly sender: number;
+      readonly skipsSender: boolean;
+    }
   | { readonly kind: 'unblock'; readonly id: string; readonly withError: boolean }
   | { readonly kind: 'pause'; readonly timeoutMs: number; readonly mode: PauseMode }
   | { readonly kind: 'unpause' }
@@ -126,7 +131,9 @@ export class ClientOrders {
   async #ask(to: ReplicaId, order: ClientOrder): Promise<readonly string[] | string> {
     const { peers, timeoutMs } = this.#options;
     if (peers === undefined || !peerSupports(peers, to, PEER_CAPABILITY.clientOrders))
-      return peers !== undefined && peerLacks(peers, to, PEER_CAPABILITY.clientOrders) ? 'it runs an older version' : DOWN;
+      return peers !== undefined && peerLacks(peers, to, PEER_CAPABILITY.clientOrders)
+        ? 'it runs an older version'
+        : DOWN;
     const answer = await peers.ask(to, Buffer.from(JSON.stringify(order)), 2 * timeoutMs);
     return typeof answer === 'string' ? answer : (parse(answer) as readonly string[]);
   }

@@ -1,245 +1,230 @@
-import { CHANNELS, DENIABLE, OVERRIDING, withDenied } from '../../access/denied-commands.js';
-import { grantsIn, isAdmin, type Grant, type Role } from '../../access/grants.js';
-import type { User } from '../../access/users.js';
+// ACL SETUSER. A rule is applied as in Redis to what ACL LIST shows, or refused with the reason.
 
-/**
- * The result of ACL SETUSER. Only rules that mean the same as in Redis are accepted; the error for any other names the
- * alternative.
- */
+import { allows, isAbout, withRules } from '../../access/command-rules.js';
+import { CHANNELS, DENIABLE, OVERRIDING, withDenied } from '../../access/denied-commands.js';
+import { grantsIn, isAdmin, ROLES, type Grant, type Role } from '../../access/grants.js';
+import { EVERY_KEYSPACE } from '../../access/principal.js';
+import type { Rights } from '../../access/restrictions.js';
+import type { User } from '../../access/users.js';
+import { CATEGORIES } from '../../commands/facts.js';
+import type { AclCommands } from './acl-commands.js';
+import { selectorsOf, statedRules, type Selector } from './acl-selectors.js';
+
 export interface AclChange {
   readonly user: Omit<User, 'password'>;
   /** The new password: undefined keeps the old one, and null removes it. */
   readonly password: string | null | undefined;
 }
 
-const INSTEAD =
-  'Kvorum has the roles read (+@read), write (+@read +@write) and admin (+@all), for keys with a prefix (~prefix*). ' +
-  `It can take away @admin, @dangerous, or one of ${[...DENIABLE.keys()].join(', ')}`;
-/** Rules about features that Kvorum lacks, which are accepted and ignored. */
-const WITHOUT_EFFECT: ReadonlySet<string> = new Set([
-  'clearselectors',
-  'sanitize-payload',
-  'skip-sanitize-payload',
-  '+@connection',
+/** Bounds the keys and the channels of one user, since each request searches them. */
+const PATTERNS_MAX = 1024;
+/** Kvorum always checks the payload of RESTORE. */
+const WITHOUT_EFFECT: ReadonlySet<string> = new Set(['sanitize-payload', 'skip-sanitize-payload']);
+const ALIASES: ReadonlyMap<string, string> = new Map([
+  ['allcommands', '+@all'],
+  ['nocommands', '-@all'],
+  ['allkeys', '~*'],
+  ['allchannels', '&*'],
 ]);
+const NOTHING: Selector = { commands: ['-@all'], keys: [], channels: [] };
+const SEVERAL_ROLES =
+  'The user has roles that differ by keyspace or prefix: use kvorum user grant and revoke, or reset first';
 
 interface State {
-  name: string;
+  readonly table: AclCommands;
   disabled: boolean;
   password: string | null | undefined;
-  commands: Set<Role>;
-  /** The commands that the user may not run although `commands` or `kept` includes them. */
-  denied: Set<string>;
-  /** Whether Redis would give the user all channels. That counts only for a user with denials. */
-  hasChannels: boolean;
-  /** The allowed key prefixes, or null for all keys. */
-  prefixes: Set<string> | null;
-  /** The user's previous grants, until the first rule about keys or commands. */
-  kept: readonly Grant[] | null;
+  /** The user's rights, until a rule needs them as a selector. */
+  kept: Rights;
+  selector: Selector | null;
 }
 
 /** Applies the rules of ACL SETUSER to a user. Returns an error line if a rule is not accepted. */
-export function applyRules(name: string, before: User | null, rules: readonly string[]): AclChange | string {
+export function applyRules(
+  table: AclCommands,
+  name: string,
+  before: User | null,
+  rules: readonly string[],
+): AclChange | string {
+  const { channels, commands, denied, grants = [] } = before ?? {};
   const state: State = {
-    name,
+    table,
     disabled: before === null || before.disabled === true,
     password: undefined,
-    commands: new Set(),
-    denied: new Set(before?.denied?.filter((command) => command !== CHANNELS)),
-    hasChannels: before !== null && before.grants.length > 0 && before.denied?.includes(CHANNELS) !== true,
-    prefixes: new Set(),
-    kept: before?.grants ?? null,
+    kept: { grants, ...(denied && { denied }), ...(commands && { commands }), ...(channels && { channels }) },
+    selector: before === null ? NOTHING : null,
   };
   for (const rule of rules) {
-    const problem = applyRule(state, rule);
+    const problem = applyRule(state, ALIASES.get(rule.toLowerCase()) ?? rule);
     if (problem !== null) return `ERR Error in ACL SETUSER modifier '${shown(rule)}': ${problem}`;
   }
-  const grants = grantsOf(state);
-  if (typeof grants === 'string') return `ERR Error in ACL SETUSER: ${grants}`;
-  // An administrator loses these commands with any denial. Without one, the rule would have no effect.
-  const overriding = OVERRIDING.filter((command) => state.denied.delete(command));
-  if (overriding.length > 0 && state.denied.size === 0 && isAdmin(grants))
-    return `ERR Error in ACL SETUSER: -${overriding[0]} needs a further denial. ${INSTEAD}`;
-  const user: AclChange['user'] = { name, grants, ...(state.disabled && { disabled: true }) };
-  if (!state.hasChannels) state.denied.add(CHANNELS);
-  return { user: withDenied(user, state.denied), password: state.password };
+  const words = rules.map((rule) => rule.toLowerCase());
+  const rights = state.selector === null ? state.kept : rightsOf(table, state.selector, words);
+  if (typeof rights === 'string') return `ERR Error in ACL SETUSER: ${rights}`;
+  return { user: { name, ...rights, ...(state.disabled && { disabled: true }) }, password: state.password };
 }
 
 /** A rule as error messages show it, with passwords redacted. */
 function shown(rule: string): string {
-  return /^[><#!]/.test(rule) ? `${rule.charAt(0)}(redacted)` : rule;
+  return /^[><#!]/.test(rule) ? `${rule.charAt(0)}(redacted)` : rule.slice(0, 128);
 }
 
 function applyRule(state: State, rule: string): string | null {
   const word = rule.toLowerCase();
   if (WITHOUT_EFFECT.has(word)) return null;
   if (word === 'on' || word === 'off') state.disabled = word === 'off';
-  else if (word === '&*' || word === 'allchannels' || word === 'resetchannels')
-    state.hasChannels = word !== 'resetchannels';
-  else if (word === 'reset') {
-    Object.assign(state, { disabled: true, password: null, commands: new Set(), prefixes: new Set(), kept: null });
-    state.denied.clear();
-    state.hasChannels = false;
-  } else if (rule.startsWith('>')) state.password = rule.slice(1);
+  else if (word === 'reset') Object.assign(state, { disabled: true, password: null, selector: NOTHING });
   else if (word === 'resetpass') state.password = null;
-  else if (word === 'nopass') {
+  else if (word === 'nopass')
     return 'Each user has a password or a token; the option auth.anonymous is for clients without one';
-  } else if (/^[<#!]/.test(rule)) {
-    return 'A user has one password, which is kept as a hash of its own: use > to set another one';
-  } else if (/^[+-]/.test(word) && (DENIABLE.has(word.slice(1)) || OVERRIDING.includes(word.slice(1)))) {
-    return applyDenial(state, word.slice(1), word.startsWith('-'));
-  } else if (word === '-@dangerous') return denyDangerous(state);
-  else return begin(state) ?? (isAboutKeys(word) ? applyKeyRule(state, rule) : applyCommandRule(state, word));
-  return null;
-}
-
-/** Denies one command, or lifts its denial. That leaves the grants alone, so it also works for a user with several. */
-function applyDenial(state: State, command: string, isDenied: boolean): string | null {
-  if (isDenied) {
-    state.denied.add(command);
-    return null;
+  else if (rule.startsWith('>') && typeof state.password !== 'string') state.password = rule.slice(1);
+  else if (/^[><#!]/.test(rule)) return 'A user has one password, which is kept as a hash of its own: use > to set it';
+  else if (rule.startsWith('(')) return 'A further selector is a further role: use kvorum user grant';
+  else if (/^%(r|w)~/.test(word)) return 'Keys that are only read are a role of their own: use kvorum user grant';
+  else if (word === 'clearselectors') return state.selector === null ? clearSelectors(state) : null;
+  else if (state.selector !== null || !applyToKept(state, word)) {
+    const selector = state.selector ?? selectorToEdit(state);
+    const next = typeof selector === 'string' ? selector : edited(state.table, selector, rule);
+    if (typeof next === 'string') return next;
+    state.selector = next;
   }
-  const roles = state.kept === null ? [...state.commands] : state.kept.flatMap(({ role }) => rolesUpTo(role));
-  const needed = OVERRIDING.includes(command) ? 'admin' : (DENIABLE.get(command) ?? 'read');
-  if (!roles.includes(needed)) return `This command is part of the role ${needed}. ${INSTEAD}`;
-  state.denied.delete(command);
   return null;
 }
 
-function denyDangerous(state: State): string | null {
-  for (const command of DENIABLE.keys()) state.denied.add(command);
-  state.commands.delete('admin');
-  // The role admin covers all keys, and so all other grants.
-  if (state.kept !== null && isAdmin(state.kept)) state.kept = [{ role: 'write' }];
+/** True if ACL LIST shows several selectors in some keyspace. */
+function hasSelectors(grants: readonly Grant[]): boolean {
+  const differs = ({ keyspace = EVERY_KEYSPACE, role }: Grant): boolean =>
+    grantsIn(grants, keyspace).some((other) => other.role !== role);
+  return !isAdmin(grants) && grants.some(differs);
+}
+
+function clearSelectors(state: State): string | null {
+  const { grants } = state.kept;
+  if (!hasSelectors(grants)) return null;
+  if (grants.some(({ keyspace }) => keyspace !== undefined)) return SEVERAL_ROLES;
+  state.kept = { ...state.kept, grants: grants.filter(({ role }) => role === 'write') };
   return null;
 }
 
-function isAboutKeys(word: string): boolean {
-  return word.startsWith('~') || word === 'allkeys' || word === 'resetkeys';
+/** Applies a rule that leaves the grants alone, and so suits a user with any roles. Returns false for any other rule. */
+function applyToKept(state: State, word: string): boolean {
+  const { kept, table } = state;
+  const { channels: _channels, ...rest } = kept;
+  const { commands, denied = [], grants } = kept;
+  const without = (name: string): readonly string[] => denied.filter((each) => each !== name);
+  const command = word.slice(1);
+  const coversAll = ({ keyspace, prefix }: Grant): boolean => keyspace === undefined && prefix === undefined;
+  if (word === 'resetchannels') state.kept = withDenied({ ...rest, channels: [] }, without(CHANNELS));
+  else if (commands !== undefined || isAdmin(grants)) return false;
+  else if (word === '&*' && grants.every(coversAll) && grants.length > 0)
+    state.kept = withDenied(rest, without(CHANNELS));
+  else if (word === '-@dangerous') state.kept = withDenied(kept, [...denied, ...DENIABLE]);
+  else if (word === `-${command}` && DENIABLE.has(command)) state.kept = withDenied(kept, [...denied, command]);
+  else if (word === `+${command}` && DENIABLE.has(command) && !hasSelectors(grants)) {
+    const lifted = withDenied(kept, without(command));
+    if (!grants.some(({ keyspace = EVERY_KEYSPACE }) => table.permitted(lifted, keyspace).has(command))) return false;
+    state.kept = lifted;
+  } else return false;
+  return true;
 }
 
-function applyKeyRule(state: State, rule: string): string | null {
+function selectorToEdit({ kept, table }: State): Selector | string {
+  const { commands, grants } = kept;
+  if (hasSelectors(grants) || (!isAdmin(grants) && grants.some(({ keyspace }) => keyspace !== undefined)))
+    return SEVERAL_ROLES;
+  const [selector] = selectorsOf(table, kept, EVERY_KEYSPACE);
+  if (commands === undefined) return selector;
+  // A command that is withheld only for the sake of the keys comes back with all keys, unless a role was revoked meanwhile.
+  const stated = statedRules(kept, 'none');
+  const held = isAdmin(grants) ? 'admin' : (grants[0]?.role ?? 'write');
+  return ROLES.indexOf(roleFor(table, stated)) > ROLES.indexOf(held) ? selector : { ...selector, commands: stated };
+}
+
+function edited(table: AclCommands, selector: Selector, rule: string): Selector | string {
   const word = rule.toLowerCase();
-  if (word === 'allkeys' || word === '~*') state.prefixes = null;
-  else if (word === 'resetkeys') state.prefixes = new Set();
-  else {
-    const prefix = /^~([^*?[\]\\]+)\*$/.exec(rule)?.[1];
-    if (prefix === undefined) return `A key pattern is a prefix followed by *. ${INSTEAD}`;
-    if (state.prefixes === null) return AFTER_ALL;
-    state.prefixes.add(prefix);
+  if (word === 'resetkeys') return { ...selector, keys: [] };
+  if (word === 'resetchannels') return { ...selector, channels: [] };
+  const [, sign, pattern = ''] = /^(~|%rw~|%wr~|&)([^]*)$/i.exec(rule) ?? [];
+  if (sign !== undefined) return withPattern(selector, sign === '&' ? 'channels' : 'keys', pattern);
+  if (!/^[+-]/.test(word)) return 'Syntax error';
+  const target = word.slice(1);
+  const isKnown = table.names.has(target) || ['all', ...CATEGORIES].some((category) => target === `@${category}`);
+  return isKnown
+    ? { ...selector, commands: withRules(selector.commands, word) }
+    : 'Unknown command or category name in ACL';
+}
+
+function withPattern(selector: Selector, kind: 'keys' | 'channels', pattern: string): Selector | string {
+  const escaped = /^((?:[^*?[\]\\\s\0]|\\[*?[\]\\])*)\*$/.exec(pattern)?.[1];
+  if (escaped === undefined) return 'A pattern is a prefix followed by *';
+  if (escaped === '') return { ...selector, [kind]: [''] };
+  if (selector[kind].includes('')) {
+    return (
+      `Adding a pattern after the * pattern (or the 'all${kind}' flag) is not valid and does not have any effect. ` +
+      `Try 'reset${kind}' to start with an empty list of ${kind === 'keys' ? 'patterns' : 'channels'}`
+    );
   }
-  return null;
+  if (selector[kind].length >= PATTERNS_MAX) return `A user has at most ${PATTERNS_MAX} patterns of ${kind}`;
+  return { ...selector, [kind]: [...new Set([...selector[kind], escaped.replaceAll(/\\(.)/g, '$1')])] };
 }
 
-const AFTER_ALL =
-  "Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid and does not have any effect. " +
-  "Try 'resetkeys' to start with an empty list of patterns";
-
-const COMMAND_RULES: Readonly<Record<string, (commands: Set<Role>) => void>> = {
-  '+@all': (commands) => commands.add('read').add('write').add('admin'),
-  '-@all': (commands) => commands.clear(),
-  '+@read': (commands) => commands.add('read'),
-  '-@read': (commands) => commands.delete('read'),
-  '+@write': (commands) => commands.add('write'),
-  '-@write': (commands) => commands.delete('write'),
-  '+@dangerous': (commands) => commands.add('admin'),
-  '-@admin': (commands) => commands.delete('admin'),
-};
-
-function applyCommandRule(state: State, word: string): string | null {
-  const rule = word === 'allcommands' ? '+@all' : word === 'nocommands' ? '-@all' : word;
-  const apply = Object.hasOwn(COMMAND_RULES, rule) ? COMMAND_RULES[rule] : undefined;
-  if (apply === undefined) return /^[+-]/.test(word) ? INSTEAD : 'Syntax error';
-  apply(state.commands);
-  // As in Redis, a later rule overrides the earlier ones for all commands of its category.
-  if (rule.endsWith('@all') || rule === '+@dangerous') state.denied.clear();
-  for (const [command, category] of DENIABLE) if (rule === `+@${category}`) state.denied.delete(command);
-  return null;
+/**
+ * The lowest role that covers the allowed commands. The commands for channels need none. Other categories than those of
+ * administrators make no administrator, although @write has PFDEBUG and @connection has CLIENT KILL.
+ */
+function roleFor(table: AclCommands, commands: readonly string[]): Role {
+  const forAdmin = commands.filter(
+    (rule) => !rule.startsWith('+@') || ['+@all', '+@admin', '+@dangerous'].includes(rule),
+  );
+  const wanted = table.all.filter(
+    ({ categories, command, flags, name }) =>
+      command.channels === undefined && allows(flags.includes('admin') ? forAdmin : commands, name, categories),
+  );
+  const covers = (role: Role): boolean => {
+    const permitted = table.permitted({ grants: [{ role }] }, EVERY_KEYSPACE);
+    return wanted.every(({ name }) => permitted.has(name));
+  };
+  return ROLES.find(covers) ?? 'admin';
 }
 
-/** Converts the previous grants into editable state, before the first rule about keys or commands. */
-function begin(state: State): string | null {
-  const { kept } = state;
-  if (kept === null) return null;
-  const [first] = kept;
-  if (kept.some(({ keyspace, role }) => keyspace !== undefined || role !== first?.role)) {
-    return 'The user has roles that differ by keyspace or prefix: use kvorum user grant and revoke, or reset first';
-  }
-  state.kept = null;
-  const isAll = kept.some(({ prefix }) => prefix === undefined);
-  state.prefixes = isAll ? null : new Set(kept.flatMap(({ prefix }) => prefix ?? []));
-  state.commands = new Set(first === undefined ? [] : rolesUpTo(first.role));
-  return null;
+/** The rights that enforce a selector, or the reason why there are none. `words` are the rules of this call. */
+function rightsOf(table: AclCommands, selector: Selector, words: readonly string[]): Rights | string {
+  const { channels, commands, keys } = selector;
+  const role = roleFor(table, commands);
+  if (role === 'admin' && !keys.includes(''))
+    return 'The commands of @admin are about all keys: add ~*, or take them away with -@admin';
+  const grants = keys.map((prefix): Grant => (prefix === '' ? { role } : { role, prefix }));
+  const rights = { grants, commands, channels };
+  const permitted = table.permitted(rights, EVERY_KEYSPACE);
+  const named = [...new Set(words)].filter((word) => word.startsWith('+') && table.names.has(word.slice(1)));
+  const unmet = table.all.find(
+    ({ categories, keys: own, mayUseAnyKey, name }) =>
+      !permitted.has(name) &&
+      (keys.length > 0 || own === null || mayUseAnyKey) &&
+      allows(commands, name, categories) &&
+      named.some((rule) => isAbout(rule, name, categories)),
+  );
+  if (unmet === undefined) return keys.includes('') ? simplest(table, rights, permitted) : rights;
+  const needs = OVERRIDING.includes(unmet.name) ? 'all commands, as it could lift any denial' : 'all keys (~*)';
+  return `${unmet.name} needs ${needs}`;
 }
 
-function rolesUpTo(role: Role): readonly Role[] {
-  return role === 'admin' ? ['read', 'write', 'admin'] : role === 'write' ? ['read', 'write'] : ['read'];
-}
-
-function grantsOf({ commands, denied, kept, prefixes }: State): readonly Grant[] | string {
-  if (kept !== null) return kept;
-  // `+@all -@dangerous` for a new user gives no key, as in Redis.
-  if ((commands.size === 0 || denied.size > 0) && prefixes?.size === 0) return [];
-  const role = commands.has('admin') ? 'admin' : commands.has('write') ? 'write' : 'read';
-  if (!rolesUpTo(role).every((each) => commands.has(each))) return `The write role includes the read role. ${INSTEAD}`;
-  if (commands.size === 0 || prefixes?.size === 0) {
-    return 'Rules for commands and for keys (~* or ~prefix*) go together, in one ACL SETUSER';
-  }
-  if (prefixes === null) return [{ role }];
-  if (role === 'admin') return `The role admin is about all keys: use +@read +@write. ${INSTEAD}`;
-  return [...prefixes].map((prefix) => ({ role, prefix }));
-}
-
-/** One selector of ACL LIST. */
-export interface Selector {
-  readonly commands: string;
-  readonly keys: string;
-  readonly channels: string;
-}
-
-const COMMANDS: Readonly<Record<Role, string>> = {
-  read: '-@all +@read +@connection',
-  write: '-@all +@read +@write +@connection',
-  admin: '+@all',
-};
-
-/** The rules that give a role without the denied commands. ACL SETUSER accepts them again. */
-function commandsOf(role: Role, denied: readonly string[]): string {
-  if (denied.length === 0) return COMMANDS[role];
-  if (role === 'admin') return ['+@all', ...[...denied, ...OVERRIDING].map((command) => `-${command}`)].join(' ');
-  if (role === 'read') return [COMMANDS.read, ...denied.map((command) => `-${command}`)].join(' ');
-  const allowed = [...DENIABLE.keys()].filter((command) => !denied.includes(command));
-  return allowed.length < denied.length
-    ? ['+@all -@dangerous', ...allowed.map((command) => `+${command}`)].join(' ')
-    : ['+@all -@admin', ...denied.map((command) => `-${command}`)].join(' ');
-}
-
-/** A user's rights in one keyspace as Redis selectors. A command is allowed if any selector allows it. */
-export function selectorsOf(
-  { denied = [], grants }: Pick<User, 'denied' | 'grants'>,
-  keyspace: string,
-): readonly [Selector, ...Selector[]] {
-  const here = grantsIn(grants, keyspace);
-  const hasChannels = grants.some((grant) => grant.keyspace === undefined && grant.prefix === undefined);
-  // Users without denials are shown as in earlier releases, which show no channels.
-  const channels = denied.length > 0 && hasChannels && !denied.includes(CHANNELS) ? '&*' : '';
-  const commands = denied.filter((command) => command !== CHANNELS);
-  const found = (['admin', 'write', 'read'] as const).flatMap((role) => {
-    const own = here.filter((grant) => grant.role === role);
-    if (own.length === 0) return [];
-    const isAll = own.some(({ prefix }) => prefix === undefined);
-    const keys = isAll ? '~*' : own.map(({ prefix = '' }) => `~${prefix}*`).join(' ');
-    return [{ commands: commandsOf(role, commands), keys, channels }];
-  });
-  const [first = { commands: '-@all', keys: '', channels: '' }, ...others] = found;
-  return [first, ...others];
-}
-
-/** One line of ACL LIST. It omits passwords, whose hashes have no Redis format. */
-export function describeUser(user: User, keyspace: string): string {
-  const [first, ...others] = selectorsOf(user, keyspace);
-  const text = ({ channels, commands, keys }: Selector): string =>
-    `${keys === '' ? '' : `${keys} `}${channels || 'resetchannels'} ${commands}`;
-  const state = user.disabled === true ? 'off' : 'on';
-  return [`user ${user.name} ${state} ${text(first)}`, ...others.map((other) => `(${text(other)})`)].join(' ');
+/** Drops the rules of a user with all keys where its role and denials say the same, so that it can get further roles. */
+function simplest(
+  table: AclCommands,
+  rights: Required<Omit<Rights, 'denied'>>,
+  permitted: ReadonlySet<string>,
+): Rights {
+  const { channels, commands, grants } = rights;
+  const isDenied = (rules: readonly string[], name: string): boolean =>
+    !allows(rules, name, table.catalog.get(name) ?? []);
+  // A denial of these must outlast the other denials, which imply it.
+  if (isAdmin(grants) && OVERRIDING.some((name) => isDenied(commands, name))) return rights;
+  const beyondRole = commands.filter((rule) => rule !== '-@write');
+  const plain = withDenied<Rights>(
+    { grants, ...(!channels.includes('') && { channels }) },
+    [...DENIABLE].filter((name) => isDenied(beyondRole, name)),
+  );
+  const same = table.permitted(plain, EVERY_KEYSPACE);
+  return same.size === permitted.size && [...same].every((name) => permitted.has(name)) ? plain : rights;
 }

@@ -1,3 +1,4 @@
+import { unreachable } from '../../base/assert.js';
 import type { ClientFilter, ClientOrder } from '../../replica/client-orders.js';
 import type { Client, ServerView } from './client.js';
 import { describeClient } from './describe-client.js';
@@ -30,6 +31,8 @@ export function obey(server: ServerView, order: ClientOrder): readonly string[] 
     case 'configure':
       void server.lastingSettings.set(new Map(order.values));
       return [];
+    default:
+      return unreachable(order);
   }
 }
 
@@ -54,5 +57,7 @@ function testOf(filter: ClientFilter, nowMs: number): (client: Client) => boolea
       return ({ localAddress }) => localAddress === filter.value;
     case 'user':
       return ({ principal }) => (principal.user ?? 'default') === filter.value;
+    default:
+      return unreachable(filter);
   }
 }

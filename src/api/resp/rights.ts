@@ -2,7 +2,7 @@ import { NO_KEYSPACE, type Principal } from '../../access/principal.js';
 import { KvorumError } from '../../base/errors/error.js';
 import { isSentinelEvent } from '../../base/sentinel-events.js';
 import { stringOf } from '../../commands/arguments.js';
-import { argumentsAt, derivesKeys } from '../../commands/facts.js';
+import { argumentsAt, derivesKeys, type Description } from '../../commands/facts.js';
 import { LIBRARY_ROLES } from '../../commands/libraries.js';
 import { keysOf } from '../../commands/table.js';
 import { mayUseLibraries } from '../libraries.js';
@@ -36,22 +36,30 @@ export interface AccessRequest {
   readonly mayUseAnyKey: boolean;
 }
 
+/** `called` is the command or one of its subcommands. The key positions of sharded pub/sub commands are channels. */
+export function takesKeys(command: CommandMetadata, called: Description): boolean {
+  const spec = called.keys === undefined ? command : called;
+  return (spec.keys?.[0] !== 0 || spec.movableKeys !== undefined) && command.group !== 'pubsub';
+}
+
+export function isScript({ group }: CommandMetadata, { flags }: Description): boolean {
+  return group === 'scripting' && flags.includes('movablekeys');
+}
+
 export function accessRequestOf(command: CommandMetadata, request: Request, first = 0): AccessRequest {
   const count = request.count - first;
   const subcommand = count > 1 ? describedSubcommand(command, request, first + 1) : undefined;
-  const { flags, name } = subcommand ?? command;
+  const called = subcommand ?? command;
+  const { flags, name } = called;
   const args = request.argumentsAfter(first);
   const channels = command.channels === undefined ? NO_CHANNELS : argumentsAt(command.channels.at, args).map(stringOf);
   const spec = subcommand?.keys === undefined ? command : subcommand;
-  // The key positions of sharded pub/sub commands are channels.
-  const hasKeys = (spec.keys?.[0] !== 0 || spec.movableKeys !== undefined) && command.group !== 'pubsub';
-  const isScript = command.group === 'scripting' && flags.includes('movablekeys');
-  const mayUseAnyKey = isScript || derivesKeys(command, args);
+  const mayUseAnyKey = isScript(command, called) || derivesKeys(command, args);
   return {
     command,
     name,
     flags,
-    keys: hasKeys ? keysOf(spec, args, request.onProgress) : null,
+    keys: takesKeys(command, called) ? keysOf(spec, args, request.onProgress) : null,
     channels,
     mayUseAnyKey,
   };
@@ -93,10 +101,21 @@ export function denialOf(
   return denied === undefined ? null : keyDenial(denied);
 }
 
-/** A pattern is checked by its literal prefix. */
+/** Like `denialOf`, but also for FUNCTION DELETE and FLUSH, which are refused only when they meet a library. */
+export function foreseenDenialOf(principal: Principal, keyspace: string, asked: AccessRequest): Denial | null {
+  const changesLibraries = asked.command.name === 'function' && asked.flags.includes('write');
+  if (changesLibraries && !mayUseLibraries(principal, 'write')) return commandDenial(asked.name);
+  return denialOf(principal, keyspace, asked);
+}
+
+/** A pattern is checked by its literal prefix. As in Redis, a user with rules about channels must name one of its own patterns. */
 function mayUseChannel(principal: Principal, role: 'read' | 'write', name: string, isPattern = false): boolean {
   if (role === 'read' && isSentinelEvent(name) && !principal.isNobody) return true;
   const known = isPattern ? name.replace(/[*?[\\][^]*$/, '') : name;
+  if (isPattern && principal.restrictions.channels !== null) {
+    const { readPrefixes, reads } = principal.rightsIn(NO_KEYSPACE);
+    return reads || readPrefixes.some((prefix) => name === `${prefix}*`);
+  }
   return principal.mayUse(role, NO_KEYSPACE, known);
 }
 

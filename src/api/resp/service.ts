@@ -340,7 +340,8 @@ export class RespService implements ConnectionHost, ClientPort {
   #onRightsChanged(): void {
     for (const connection of this.#connections) {
       connection.onRightsChanged();
-      const monitors = this.monitors.has(connection) && !connection.principal.isAdmin;
+      const { principal } = connection;
+      const monitors = this.monitors.has(connection) && (!principal.isAdmin || principal.isDenied('monitor'));
       if (monitors || (connection.subscriber.active && !maySubscribe(connection))) connection.destroy();
     }
   }

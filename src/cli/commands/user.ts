@@ -93,9 +93,13 @@ function listCommand(): Command {
     });
 }
 
-function rightsText({ denied, grants }: UserView): string {
-  const granted = grants.map(describe).join('; ') || 'nothing';
-  return denied === undefined ? granted : `${granted}; but not ${denied.join(', ')}`;
+function rightsText({ channels, commands, denied, grants }: UserView): string {
+  return [
+    grants.map(describe).join('; ') || 'nothing',
+    ...(commands === undefined ? [] : [`within ${commands.join(' ')}`]),
+    ...(denied === undefined ? [] : [`but not ${denied.join(', ')}`]),
+    ...(channels === undefined ? [] : [`channels: ${channels.map((prefix) => `${prefix}*`).join(' ') || 'none'}`]),
+  ].join('; ');
 }
 
 function rowOf(view: UserView): string[] {

@@ -1,6 +1,7 @@
+import { isDeepStrictEqual } from 'node:util';
 import { sameGrant } from '../../access/grants.js';
 import { hashToken, mintToken } from '../../access/secrets.js';
-import { managesUsers, type Token, type User } from '../../access/users.js';
+import { hasAclRules, managesUsers, type Token, type User } from '../../access/users.js';
 import { checkedUsers, savedUser, type SavedUsers } from '../../backup/access.js';
 import type { BackupHead } from '../../backup/documents.js';
 import type { ClusterSettings } from '../../backup/settings.js';
@@ -60,9 +61,12 @@ export function planUsers(
     throw new KvorumError('unsupported_operation', detail);
   }
   const plan = missingIn(target.access, access);
-  const restricted = plan.users.filter(({ denied }) => denied !== undefined);
-  if (restricted.length === 0 || target.access.takes_denials === true) return plan;
-  const detail = `These users are denied commands, which this cluster cannot enforce: ${namesOf(restricted)}. Upgrade all its replicas, or go without users by --no-users`;
+  const { takes_denials: takesDenials = false, takes_rules: takesRules = false } = target.access;
+  const restricted = plan.users.filter(
+    (user) => (user.denied !== undefined && !takesDenials) || (hasAclRules(user) && !takesRules),
+  );
+  if (restricted.length === 0) return plan;
+  const detail = `These users are denied commands or channels, which this cluster cannot enforce: ${namesOf(restricted)}. Upgrade all its replicas, or go without users by --no-users`;
   throw new KvorumError('unsupported_operation', detail);
 }
 
@@ -107,7 +111,7 @@ function sameRights(one: User, other: User): boolean {
   const covers = (a: User, b: User): boolean => a.grants.every((grant) => b.grants.some((g) => sameGrant(grant, g)));
   return (
     one.disabled === other.disabled &&
-    String(one.denied) === String(other.denied) &&
+    isDeepStrictEqual([one.denied, one.commands, one.channels], [other.denied, other.commands, other.channels]) &&
     covers(one, other) &&
     covers(other, one)
   );

@@ -62,6 +62,20 @@ t.test('a restore never drops the denials of a user', async (t) => {
   t.matchStrict(plan(backup, having(SHOP)), [/^$/, /other rights/], 'a token gains no flush');
 });
 
+t.test('nor its ACL rules', async (t) => {
+  const ruled: User = { ...SHOP, commands: ['-@all', '+get'], channels: ['news'] };
+  const saved = JSON.parse(JSON.stringify(savedUser(ruled))) as User;
+  t.strictSame(checkedUsers([saved], []).users, [ruled]);
+  t.strictSame([saved.grants, 'restricted' in saved], [[], false], 'a release that knows no rules finds no rights');
+  const backup = { protected: true, access: access('old', [ANN, ruled]) };
+  const target = { ...OPEN, access: { ...OPEN.access, takes_denials: true } } as const;
+  t.throws(() => plan(backup, { target }), { code: exactly('unsupported_operation') });
+  t.strictSame(plan(backup, { target: { ...target, access: { ...target.access, takes_rules: true } } }), [
+    'ann,shop',
+    '',
+  ]);
+});
+
 t.test('users that exist stay as they are', async (t) => {
   const ann = { ...ANN, password: { ...PASSWORD, hash: base64(32, 2) } };
   const target = { protected: true, access: access('new', [ann]) };

@@ -1,6 +1,7 @@
 /** A user that is denied the flushes, and the audit lines of those who are not, at three replicas. */
 import t from 'tap';
 import { silentLogger } from '../../../src/base/logger.js';
+import { ACL_RULES_LEVEL } from '../../../src/kv/feature-level.js';
 import { Nodes } from '../../fixtures/nodes.js';
 import { until } from '../../fixtures/until.js';
 import { basic, PASSWORD } from '../../fixtures/users.js';
@@ -36,7 +37,7 @@ t.test('flushes', async (t) => {
     keyspace === 'feed' ? (nodes.node('n1').router.keyspace('feed')?.leader()?.id ?? 'n1') : 'n2';
   const audited = (): string[] =>
     lines.splice(0).map(({ action, keyspace, result, user }) => [user, action, keyspace, result].map(String).join(' '));
-  await until('feature level 8', () => nodes.node('n2').router.featureLevel?.current === 8);
+  await until('the feature level', () => nodes.node('n2').router.featureLevel?.current === ACL_RULES_LEVEL);
 
   await t.test('each flush is audited once, also without users', async (t) => {
     await ask('n1', ['FUNCTION', 'LOAD', LIBRARY]);
@@ -119,6 +120,14 @@ t.test('flushes', async (t) => {
       t.matchStrict(await ask('n2', 'CLIENT LIST'), user === 'app' ? /^-NOPERM/ : /^\$/);
     });
   }
+
+  await t.test('HTTP takes a whole role, and so does a further grant', async (t) => {
+    t.equal(await setUser('cautious', '~* +@read +@write -del'), '+OK\r\n');
+    t.strictSame([await http('cautious', 'GET', '/kv/none'), await http('cautious', 'DELETE', '/kv/none')], [404, 403]);
+    t.equal(await http('root', 'POST', '/admin/users/cautious/grants', { role: 'write' }), 400);
+    t.equal(await setUser('cautious', '-get'), '+OK\r\n');
+    t.equal(await http('cautious', 'GET', '/kv/none'), 403);
+  });
 
   await t.test('a denial outlasts other changes and a restart, until it is lifted', async (t) => {
     t.equal(await http('root', 'POST', '/admin/users/app/grants', { role: 'admin' }), 200);

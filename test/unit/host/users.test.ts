@@ -88,6 +88,7 @@ t.test('CLIENT PAUSE refuses HTTP writes at another replica, and a new password 
   t.equal(watch.status, 200);
   t.equal(await redis.ask('ACL', 'SETUSER', 'bob', 'resetpass', '>another one'), '+OK\r\n');
   t.matchStrict(await watch.text(), /forbidden/);
+  t.equal(await redis.ask('ACL', 'SETUSER', 'admin', `>${PASSWORD}`), '+OK\r\n', 'the same password closes nothing');
   t.equal(await redis.ask('ACL', 'SETUSER', 'admin', '>another one'), '+OK\r\n', 'its own connection gets the reply');
   t.equal(await redis.untilClosed(), '');
 });

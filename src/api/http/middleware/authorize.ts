@@ -141,7 +141,7 @@ function refusalOf(access: AccessControl, principal: Principal, needs: Need): Kv
   if (principal.unlimited || needs === 'nothing' || (needs === 'metrics' && access.openMetrics)) return null;
   if (principal.isNobody || access.isDisabled(principal)) return new KvorumError('unauthenticated');
   if (needs === 'metrics' && principal.isDenied('info')) return deniedCommand('info');
-  if (needs !== 'admin') return null;
+  if (needs !== 'admin' || (principal.isAdmin && principal.denied.length === 0)) return null;
   // These routes could lift a denial, or drop and overwrite a keyspace.
   const detail = principal.isAdmin
     ? 'This takes an administrator who is denied no command'
@@ -178,6 +178,8 @@ export function checkUse(
   if (used?.command !== undefined) checkNotDenied({ principal }, used.command);
   const { name } = used?.keyspace ?? keyspace;
   const { keys, kind = needs, range = null } = used ?? {};
+  if (principal.restrictions.partial.includes(kind))
+    throw new KvorumError('forbidden', `This takes the whole role ${kind}, of which the user's ACL rules deny a part`);
   if (keys !== undefined) {
     if (keys.every((key) => principal.mayUse(kind, name, key))) return;
   } else if (

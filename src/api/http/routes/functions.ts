@@ -2,6 +2,7 @@ import { Buffer } from 'node:buffer';
 import { KvorumError } from '../../../base/errors/error.js';
 import { Libraries, NO_LIBRARIES } from '../../../commands/libraries.js';
 import { functionsOf, mayUseLibraries } from '../../libraries.js';
+import { checkNotDenied } from '../middleware/authorize.js';
 import type { Exchange } from '../exchange.js';
 import { decodeBase64 } from '../format/bytes.js';
 import { member } from '../format/json.js';
@@ -37,6 +38,8 @@ const REMOVED: Field<readonly string[]> = {
 };
 
 function checkRole({ principal }: Exchange, role: 'read' | 'write'): void {
+  for (const command of role === 'read' ? ['list'] : ['load', 'delete'])
+    checkNotDenied({ principal }, `function|${command}`);
   if (mayUseLibraries(principal, role)) return;
   throw new KvorumError('forbidden', `Function libraries take the role ${role}, without a keyspace or prefix`);
 }

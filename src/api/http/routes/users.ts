@@ -71,6 +71,16 @@ function grantOf(exchange: Exchange, { keyspace, prefix, role }: GrantValues): G
   return { role, ...(keyspace !== undefined && { keyspace }), ...(prefix !== undefined && { prefix }) };
 }
 
+/** Refuses a role that the user's rules of ACL SETUSER would cut down. */
+function checkGrantable(exchange: Exchange, { role }: Grant): void {
+  const name = idOf(exchange);
+  const commands = exchange.access.users.find((user) => user.name === name)?.commands;
+  const partial = exchange.access.principalNamed(name)?.restrictions.partial ?? [];
+  if (commands === undefined || (role !== 'admin' && !partial.includes(role))) return;
+  const detail = `The ACL rules of ${name} (${commands.join(' ')}) deny a part of the role ${role}: change them with ACL SETUSER`;
+  throw new KvorumError('bad_request', detail);
+}
+
 const CREATE_FIELDS = {
   name: needed(text('name'), '"name" is missing'),
   password: PASSWORD,
@@ -99,7 +109,7 @@ function change(exchange: Exchange, work: (users: UserControl, name: string) => 
 }
 
 function userView(
-  { denied, disabled, grants, name, password }: User,
+  { channels, commands, denied, disabled, grants, name, password }: User,
   tokens: readonly Token[],
 ): Record<string, unknown> {
   const own = tokens.filter(({ user }) => user === name).length;
@@ -110,6 +120,8 @@ function userView(
     disabled: disabled === true,
     tokens: own,
     ...(denied && { denied }),
+    ...(commands && { commands }),
+    ...(channels && { channels }),
   };
 }
 
@@ -133,7 +145,15 @@ const TOKEN = {
   expires_at_ms: part.MAYBE_COUNT,
 } as const;
 const USER_SCHEMA = part.object(
-  { ...USER, denied: { ...part.list(part.TEXT), description: 'The commands that the user is denied; absent: none' } },
+  {
+    ...USER,
+    denied: { ...part.list(part.TEXT), description: 'The commands that the user is denied; absent: none' },
+    commands: {
+      ...part.list(part.TEXT),
+      description: 'The rules of ACL SETUSER that limit its commands; absent: none',
+    },
+    channels: { ...part.list(part.TEXT), description: 'The prefixes of its channels; absent: as its grants' },
+  },
   Object.keys(USER),
 );
 const DENIAL_FIELDS = { id: ID, command: { path: { command: { ...part.TEXT, enum: DENIABLE_NAMES } } } } as const;
@@ -170,7 +190,7 @@ export const USER_ROUTES: readonly RouteSpec[] = [
     id: 'deleteUser',
     needs: 'admin',
     tag: 'admin',
-    summary: 'Delete a user with all tokens; connections lose their rights at once',
+    summary: 'Delete a user with all tokens; its connections are closed',
     fields: { id: ID },
     response: part.responses([400, 404, 409, 503, 504], { 200: part.json('Deleted', { user: part.TEXT }) }),
     handle: (exchange) => change(exchange, (users, name) => users.delete(name)),
@@ -181,7 +201,7 @@ export const USER_ROUTES: readonly RouteSpec[] = [
     isAudited: true,
     tag: 'admin',
     summary: 'Set the password of a user',
-    description: 'Users may set their own. Connections go on; tokens stay.',
+    description: 'Users may set their own. The connections of the old password are closed; tokens stay.',
     fields: { id: ID, password: needed(PASSWORD, '"password" is missing') },
     response: CHANGED,
     handle: (exchange, { password }) => {
@@ -201,6 +221,7 @@ export const USER_ROUTES: readonly RouteSpec[] = [
     response: CHANGED,
     handle: (exchange, values) => {
       const grant = grantOf(exchange, values);
+      checkGrantable(exchange, grant);
       change(exchange, (users, name) => users.grant(name, grant));
     },
   }),
@@ -270,7 +291,7 @@ export const USER_ROUTES: readonly RouteSpec[] = [
     id: 'revokeToken',
     needs: 'admin',
     tag: 'admin',
-    summary: 'Revoke a token, named by its id or by itself; connections that use it lose their rights at once',
+    summary: 'Revoke a token, named by its id or by itself; its connections are closed',
     fields: { id: ID },
     response: part.responses([400, 404, 503, 504], { 200: part.json('Revoked', { revoked: part.TEXT }) }),
     handle: (exchange) => {

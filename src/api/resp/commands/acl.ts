@@ -1,19 +1,23 @@
 import { randomBytes } from 'node:crypto';
-import { checkedPassword, hashPassword } from '../../../access/secrets.js';
+import { Principal } from '../../../access/principal.js';
+import { restrictionsOf } from '../../../access/restrictions.js';
+import { checkedPassword, rehashPassword } from '../../../access/secrets.js';
 import type { User } from '../../../access/users.js';
 import { systemClock } from '../../../base/clock.js';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import { arityMatches, admitsLastWord, CATEGORIES, categoriesOf } from '../../../commands/facts.js';
 import { anyNumber, integer, multiple, oneOf, optional, string, word } from '../../../commands/syntax.js';
 import { refuseFirstFrom } from '../../first-user.js';
-import { applyRules, describeUser, selectorsOf, type Selector } from '../acl-rules.js';
+import type { AclCommands } from '../acl-commands.js';
+import { applyRules } from '../acl-rules.js';
+import { describeSelectors, selectorsOf, textsOf, type Selector } from '../acl-selectors.js';
 import { hostIn } from '../client-host.js';
 import { keyspaceOf, type Client } from '../client.js';
 import { subcommandNamed } from '../metadata.js';
 import { errorLine, wrongArity } from '../replies.js';
 import type { ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
-import { accessRequestOf, checkRightsKept, denialOf } from '../rights.js';
+import { accessRequestOf, checkRightsKept, foreseenDenialOf } from '../rights.js';
 import type { Answer, LaterCommand } from './command.js';
 import type { CommandTable } from './introspection.js';
 import { container, cString, type Subcommand } from './subcommands.js';
@@ -23,48 +27,58 @@ const BITS = 256;
 const BITS_MAX = 4096n;
 const LOG_ENTRIES = 10n;
 
+type AclTable = CommandTable & { readonly acl: AclCommands };
+
 /** All users, including a `default` user for anonymous clients, which Redis always has. */
 function usersOf(client: Client): readonly User[] {
   const { access } = client.server;
   const { anonymous, users } = access;
   if (users.some(({ name }) => name === 'default')) return users;
-  const isOff = anonymous.grants.length === 0;
-  return [...users, { name: 'default', password: null, grants: anonymous.grants, ...(isOff && { disabled: true }) }];
+  const off = { disabled: true, commands: ['-@all'] } as const;
+  return [...users, { name: 'default', password: null, grants: anonymous.grants, ...(anonymous.isNobody && off) }];
 }
 
 function userNamed(client: Client, name: string): User | undefined {
   return usersOf(client).find((user) => user.name === name);
 }
 
-function list(client: Client, _request: Request, out: ReplyWriter): void {
-  const keyspace = keyspaceOf(client).name;
-  const lines = usersOf(client).map((user) => describeUser(user, keyspace));
-  out.array(lines.length);
-  for (const line of lines) out.text(line);
+/** Passwords are omitted, since their hashes have no Redis format. */
+function flagsOf({ server: { access } }: Client, { disabled, name }: User): readonly string[] {
+  if (disabled === true) return ['off'];
+  return access.principalNamed(name) === access.anonymous ? ['on', 'nopass'] : ['on'];
 }
 
-function writeSelector(out: ReplyWriter, { channels, commands, keys }: Selector): void {
-  for (const [name, value] of [
-    ['commands', commands],
-    ['keys', keys],
-    ['channels', channels],
-  ] as const) {
+function list({ acl }: AclTable, client: Client, out: ReplyWriter): void {
+  const keyspace = keyspaceOf(client).name;
+  const users = usersOf(client);
+  out.array(users.length);
+  for (const user of users) {
+    client.server.keepAlive();
+    out.text(
+      ['user', user.name, ...flagsOf(client, user), describeSelectors(selectorsOf(acl, user, keyspace))].join(' '),
+    );
+  }
+}
+
+function writeSelector(out: ReplyWriter, selector: Selector): void {
+  for (const [name, value] of Object.entries(textsOf(selector))) {
     out.text(name);
     out.text(value);
   }
 }
 
-function getUser(client: Client, request: Request, out: ReplyWriter): void {
+function getUser({ acl }: AclTable, client: Client, request: Request, out: ReplyWriter): void {
   const user = userNamed(client, request.text(2));
   if (user === undefined) {
     out.nil();
     return;
   }
-  const [first, ...others] = selectorsOf(user, keyspaceOf(client).name);
+  const [first, ...others] = selectorsOf(acl, user, keyspaceOf(client).name);
   out.map(6);
   out.text('flags');
-  out.set(1);
-  out.text(user.disabled === true ? 'off' : 'on');
+  const flags = flagsOf(client, user);
+  out.set(flags.length);
+  for (const flag of flags) out.text(flag);
   out.text('passwords');
   out.array(0);
   writeSelector(out, first);
@@ -160,17 +174,18 @@ function log(client: Client, request: Request, out: ReplyWriter): void {
   }
 }
 
-/** ACL DRYRUN user command [argument …] */
-function dryRun(table: CommandTable, client: Client, request: Request, out: ReplyWriter): void {
+/** ACL DRYRUN user command [argument …], which as in Redis ignores that a user is off. */
+function dryRun(table: AclTable, client: Client, request: Request, out: ReplyWriter): void {
   const name = request.text(2);
   const command = table.find(request.byteString(3).toLowerCase());
-  const principal = userNamed(client, name) === undefined ? null : client.server.access.principalNamed(name);
-  if (principal === null) out.error(`ERR User '${cString(name).slice(0, 64)}' not found`);
+  const user = userNamed(client, name);
+  if (user === undefined) out.error(`ERR User '${cString(name).slice(0, 64)}' not found`);
   else if (command === undefined) out.error(`ERR Command '${cString(request.byteString(3)).slice(0, 128)}' not found`);
   else if (!arityMatches(command.arity, request.count - 3) && !admitsLastWord(command, request.argumentsAfter(3))) {
     out.error(wrongArity(command.name).message);
   } else {
-    const denial = denialOf(principal, keyspaceOf(client).name, accessRequestOf(command, request, 3));
+    const principal = new Principal(name, null, user.grants, restrictionsOf(user, table.acl.catalog));
+    const denial = foreseenDenialOf(principal, keyspaceOf(client).name, accessRequestOf(command, request, 3));
     if (denial === null) out.ok();
     else out.byteString(`User ${request.byteString(2)} has no permissions to ${denial.what}`);
   }
@@ -199,11 +214,12 @@ async function act(
 }
 
 /** ACL SETUSER name [rule …] */
-function setUser(client: Client, request: Request): Promise<Answer> {
+function setUser({ acl }: AclTable, client: Client, request: Request): Promise<Answer> {
   const name = request.text(2);
   const rules = Array.from({ length: request.count - 3 }, (_, at) => request.text(at + 3));
   const { access, router } = client.server;
-  const change = applyRules(name, access.users.find((user) => user.name === name) ?? null, rules);
+  const known = access.users.find((user) => user.name === name) ?? null;
+  const change = applyRules(acl, name, known, rules);
   // An invalid rule is not logged, because it may be a password without its `>`.
   const shown = typeof change === 'string' ? [] : rules.filter((rule) => !/^[><#!]/.test(rule));
   const shownName = name.replace(/[\s>][^]*/, '').slice(0, 64);
@@ -212,11 +228,16 @@ function setUser(client: Client, request: Request): Promise<Answer> {
     const { system } = router;
     if (system === undefined) throw new KvorumError('unsupported_operation', 'This cluster keeps no users');
     if (typeof change === 'string') throw new RuleError(change);
+    if (access.principalNamed(name) === access.anonymous && !access.isOpen && !access.anonymous.isNobody)
+      throw new RuleError('The option auth.anonymous decides on the rights of clients without a login');
     const { password } = change;
-    const hash = typeof password === 'string' ? await hashPassword(checkedPassword(password)) : password;
+    const hash =
+      typeof password === 'string'
+        ? await rehashPassword(checkedPassword(password), known?.password ?? null)
+        : password;
     await system.users.replace(name, (before) => {
       checkRightsKept(client);
-      const after = applyRules(name, before, rules);
+      const after = applyRules(acl, name, before, rules);
       if (typeof after === 'string') throw new RuleError(after);
       return { ...after.user, password: hash === undefined ? (before?.password ?? null) : hash };
     });
@@ -257,10 +278,11 @@ const FACTS = { flags: ['noscript', 'loading', 'stale'] } as const;
 const ADMIN = { flags: ['admin', 'noscript', 'loading', 'stale'] } as const;
 
 /** The asynchronous subcommands, which write to the system group. */
-const LATER: Readonly<Record<string, LaterCommand['run']>> = {
-  'acl|setuser': setUser,
-  'acl|deluser': deleteUsers,
-};
+const LATER: Readonly<Record<string, (table: AclTable, client: Client, request: Request) => Answer | Promise<Answer>>> =
+  {
+    'acl|setuser': setUser,
+    'acl|deluser': (_table, client, request) => deleteUsers(client, request),
+  };
 
 function never(): void {
   throw new KvorumError('internal', 'An asynchronous ACL subcommand was run synchronously');
@@ -278,16 +300,6 @@ const SUBCOMMANDS: readonly Subcommand[] = [
     run: never,
   },
   {
-    ...ADMIN,
-    name: 'acl|getuser',
-    arity: 3,
-    arguments: [string('username')],
-    since: '6.0.0',
-    summary: 'Get the rules for a specific ACL user',
-    help: ['<username>', "Get the user's details, in the keyspace of the connection."],
-    run: getUser,
-  },
-  {
     ...FACTS,
     name: 'acl|genpass',
     arity: -2,
@@ -296,15 +308,6 @@ const SUBCOMMANDS: readonly Subcommand[] = [
     summary: 'Generate a pseudorandom secure password to use for ACL users',
     help: ['[<bits>]', 'Generate a secure 256-bit user password, or one of another size.'],
     run: genPass,
-  },
-  {
-    ...ADMIN,
-    name: 'acl|list',
-    arity: 2,
-    since: '6.0.0',
-    summary: 'List the current ACL rules in ACL config file format',
-    help: ['', 'Show what each user may do in the keyspace of the connection, in config file format.'],
-    run: list,
   },
   {
     ...ADMIN,
@@ -369,8 +372,27 @@ const SUBCOMMANDS: readonly Subcommand[] = [
 ];
 
 /** The subcommands of ACL that need the command registry. */
-function subcommandsAbout(table: CommandTable): readonly Subcommand[] {
+function subcommandsAbout(table: AclTable): readonly Subcommand[] {
   return [
+    {
+      ...ADMIN,
+      name: 'acl|getuser',
+      arity: 3,
+      arguments: [string('username')],
+      since: '6.0.0',
+      summary: 'Get the rules for a specific ACL user',
+      help: ['<username>', "Get the user's details, in the keyspace of the connection."],
+      run: (client, request, out) => getUser(table, client, request, out),
+    },
+    {
+      ...ADMIN,
+      name: 'acl|list',
+      arity: 2,
+      since: '6.0.0',
+      summary: 'List the current ACL rules in ACL config file format',
+      help: ['', 'Show what each user may do in the keyspace of the connection, in config file format.'],
+      run: (client, _request, out) => list(table, client, out),
+    },
     {
       ...FACTS,
       name: 'acl|cat',
@@ -397,7 +419,7 @@ function subcommandsAbout(table: CommandTable): readonly Subcommand[] {
   ];
 }
 
-export function createAclCommand(table: CommandTable): LaterCommand {
+export function createAclCommand(table: AclTable): LaterCommand {
   const local = container(
     {
       name: 'acl',
@@ -416,7 +438,7 @@ export function createAclCommand(table: CommandTable): LaterCommand {
       const found = subcommandNamed(local, request);
       const later = found === undefined ? undefined : LATER[found.name];
       if (later !== undefined && found !== undefined && arityMatches(found.arity, request.count)) {
-        return later(client, request);
+        return later(table, client, request);
       }
       return (out) => local.run(client, request, out);
     },

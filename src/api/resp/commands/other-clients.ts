@@ -101,7 +101,8 @@ export function planKill(client: Client, request: Request): OrderPlan | string {
     order: { kind: 'kill', filters, sender: client.id, skipsSender },
     isLocal: byId !== undefined && isHere(client, byId),
     isWhole: (ids) => byId !== undefined && ids.length > 0,
-    audit: (ids, result) => client.server.audit(client, 'clientKill', { clients: ids.slice(0, 100).map(Number) }, result),
+    audit: (ids, result) =>
+      client.server.audit(client, 'clientKill', { clients: ids.slice(0, 100).map(Number) }, result),
     answer: (out, ids) => out.integer(ids.length),
   };
 }
@@ -129,7 +130,11 @@ export function planPause(_client: Client, request: Request): OrderPlan | string
   if (mode === undefined) return 'ERR CLIENT PAUSE mode must be WRITE or ALL';
   if (timeout === null) return 'ERR timeout is not an integer or out of range';
   if (timeout < 0n) return 'ERR timeout is negative';
-  return { name: 'CLIENT PAUSE', order: { kind: 'pause', timeoutMs: Number(timeout), mode }, answer: (out) => out.ok() };
+  return {
+    name: 'CLIENT PAUSE',
+    order: { kind: 'pause', timeoutMs: Number(timeout), mode },
+    answer: (out) => out.ok(),
+  };
 }
 
 export function planUnpause(): OrderPlan {

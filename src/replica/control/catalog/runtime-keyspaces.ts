@@ -12,7 +12,7 @@ import type { Json } from '../../../config/option.js';
 import { KEYSPACES_MAX, PARTITIONS_MAX } from '../../../config/options.js';
 import type { KeyspaceConfig, Topology } from '../../../config/topology.js';
 import type { Membership } from '../../../engines/raft/membership.js';
-import { ALTERATIONS_LEVEL, DENIALS_LEVEL, EVICTION_LEVEL, MERGE_LEVEL } from '../../../kv/feature-level.js';
+import { ALTERATIONS_LEVEL, EVICTION_LEVEL, MERGE_LEVEL } from '../../../kv/feature-level.js';
 import type { Command, CommandResult, Guard, Operation } from '../../../kv/types.js';
 import { scriptCache } from '../../../lua/index.js';
 import type { ClusterLevelView, Keyspace } from '../../router.js';
@@ -146,7 +146,7 @@ export class RuntimeKeyspaces implements SystemControl {
       absent: () => this.#absent(),
     });
     this.users = new UserControl({
-      requireDenials: () => this.#requireLevel('Denying a user commands', DENIALS_LEVEL),
+      requireLevel: (what, level) => this.#requireLevel(what, level),
       submit,
       awaitPropagation: () => this.#options.awaitPropagation(),
       store: options.store,

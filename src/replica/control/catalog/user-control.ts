@@ -1,8 +1,17 @@
+import { withRules } from '../../../access/command-rules.js';
 import { withDenied } from '../../../access/denied-commands.js';
 import { isAdmin, sameGrant, type Grant } from '../../../access/grants.js';
-import { checkedPassword, hashPassword, hashToken, mintSecret, mintToken } from '../../../access/secrets.js';
+import {
+  checkedPassword,
+  hashPassword,
+  hashToken,
+  mintSecret,
+  mintToken,
+  rehashPassword,
+} from '../../../access/secrets.js';
 import {
   checkedUserName,
+  hasAclRules,
   managesUsers,
   TOKENS_MAX,
   USERS_MAX,
@@ -14,6 +23,7 @@ import type { ReplicaId } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
+import { ACL_RULES_LEVEL, DENIALS_LEVEL } from '../../../kv/feature-level.js';
 import type { CommandResult, KvReader, Operation } from '../../../kv/types.js';
 import type { Keyspace } from '../../router.js';
 import type { NewToken, UserControl as Control } from '../../system-control.js';
@@ -30,8 +40,8 @@ export interface UserControlOptions {
   readonly clock: Clock;
   /** The members that are down, or too old to support users. */
   absent(): readonly ReplicaId[];
-  /** Rejects unless every replica enforces the commands that a user is denied. */
-  requireDenials(): Promise<void>;
+  /** Rejects unless the cluster has the feature level. `what` begins the error. */
+  requireLevel(what: string, level: number): Promise<void>;
   submit(operations: readonly Operation[]): Promise<CommandResult>;
   /** Waits until all connected replicas have applied this replica's metadata; resolves to those that timed out. */
   awaitPropagation(): Promise<readonly ReplicaId[]>;
@@ -117,7 +127,8 @@ export class UserControl implements Control {
   }
 
   async setPassword(name: string, password: string): Promise<void> {
-    const hash = await hashPassword(checkedPassword(password));
+    const kept = this.known.users.find((user) => user.name === name)?.password ?? null;
+    const hash = await rehashPassword(checkedPassword(password), kept);
     await this.#replace(name, (user) => ({ ...user, password: hash }));
   }
 
@@ -141,9 +152,11 @@ export class UserControl implements Control {
   }
 
   async allow(name: string, commands: readonly string[]): Promise<void> {
-    await this.#replace(name, (user) =>
-      withDenied(user, user.denied?.filter((each) => !commands.includes(each)) ?? []),
-    );
+    await this.#replace(name, (user) => {
+      const rules = user.commands && withRules(user.commands, ...commands.map((command) => `+${command}`));
+      const denied = user.denied?.filter((each) => !commands.includes(each)) ?? [];
+      return withDenied({ ...user, ...(rules && { commands: rules }) }, denied);
+    });
   }
 
   async replace(name: string, next: (user: User | null) => User): Promise<void> {
@@ -205,7 +218,10 @@ export class UserControl implements Control {
       this.#checkRights();
       const change = next(known);
       if (Object.keys(change).length === 0) return;
-      if (change.put?.some(({ denied }) => denied !== undefined) === true) await this.#options.requireDenials();
+      if (change.put?.some(({ denied }) => denied !== undefined) === true)
+        await this.#options.requireLevel('Denying a user commands', DENIALS_LEVEL);
+      if (change.put?.some(hasAclRules) === true)
+        await this.#options.requireLevel('A user with these ACL rules', ACL_RULES_LEVEL);
       const { operations } = await this.#options.submit(changeOfUsers(revision, known.secret ?? mintSecret(), change));
       const { status } = operations[0] ?? {};
       if (status !== 'created' && status !== 'replaced') continue;
@@ -234,7 +250,7 @@ export class UserControl implements Control {
 /** Refuses a change that would leave no admin who can log in. */
 function refuseLockOut(users: readonly User[]): void {
   if (users.some(managesUsers)) return;
-  const denials = users.some(({ denied, grants }) => denied !== undefined && isAdmin(grants));
+  const denials = users.some(({ commands, denied, grants }) => (commands ?? denied) !== undefined && isAdmin(grants));
   const detail = 'No user with the role admin and a password would be left';
   throw new KvorumError('last_admin', denials ? `${detail} that is denied no command` : detail);
 }

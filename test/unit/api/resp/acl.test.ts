@@ -1,9 +1,13 @@
 import t from 'tap';
-import { applyRules, describeUser } from '../../../../src/api/resp/acl-rules.js';
+import { DENIABLE } from '../../../../src/access/denied-commands.js';
+import type { User } from '../../../../src/access/users.js';
+import { applyRules } from '../../../../src/api/resp/acl-rules.js';
+import { COMMANDS } from '../../../../src/api/resp/commands/registry.js';
 import { assertDefined } from '../../../../src/base/assert.js';
 import { openRespSession } from '../../../fixtures/resp-session.js';
 import { accessWith, tokenOf, USERS, userWith } from '../../../fixtures/users.js';
 import { VirtualCluster } from '../../../fixtures/virtual-cluster.js';
+import { connectTo, startVirtualRedis, type VirtualSocket } from '../../../fixtures/virtual-redis.js';
 
 const PASSWORD = 'correct-horse';
 const NOAUTH = '-NOAUTH Authentication required.\r\n';
@@ -98,7 +102,7 @@ t.test('ACL without users', async (t) => {
   const { expect } = await openRespSession(t);
   await expect([
     ['ACL WHOAMI', '$7\r\ndefault\r\n'],
-    ['ACL LIST', /user default on ~\* resetchannels \+@all/],
+    ['ACL LIST', /user default on nopass ~\* &\* \+@all\r/],
     ['ACL USERS', '*1\r\n$7\r\ndefault\r\n'],
     ['ACL GETUSER nobody', '$-1\r\n'],
     ['ACL CAT', /^\*21\r\n\$8\r\nkeyspace/],
@@ -132,38 +136,97 @@ t.test('ACL without users', async (t) => {
   ]);
 });
 
-t.test('rules become roles, or are refused', async (t) => {
-  const grantsOf = (rules: string, before: Parameters<typeof applyRules>[1] = null): unknown => {
-    const change = applyRules('al', before, rules.split(' '));
-    return typeof change === 'string' ? change : change.user.grants;
-  };
-  t.strictSame(grantsOf('on >password1 ~* &* +@all'), [{ role: 'admin' }]);
-  t.strictSame(grantsOf('on ~a* ~b-* +@read'), [{ role: 'read', prefix: 'a' }, { role: 'read', prefix: 'b-' }]); // prettier-ignore
-  t.strictSame(grantsOf('allkeys +@all -@admin'), [{ role: 'write' }]);
-  t.strictSame(grantsOf('on >password1'), []);
-  const writer = userWith('al', { role: 'write', prefix: 'a' });
-  t.strictSame(grantsOf('~b* -@write', writer), [{ role: 'read', prefix: 'a' }, { role: 'read', prefix: 'b' }]); // prettier-ignore
-  t.strictSame(grantsOf('>password2', writer), writer.grants);
-  for (const rule of ['+get', '-@keyspace', '%R~x*', '~a?b*', 'nopass', '<password1', '#00', 'nope', '~*']) {
-    t.matchStrict(grantsOf(rule), /^ERR Error in ACL SETUSER/, rule);
+/** The rights after the rules, or the error. test/conformance/acl-rules.test.ts compares their meaning with Redis'. */
+function after(before: User | null, ...calls: readonly string[]): unknown {
+  let user = before;
+  for (const rules of calls) {
+    const change = applyRules(COMMANDS.acl, 'al', user, rules.split(' '));
+    if (typeof change === 'string') return change;
+    user = { ...change.user, password: null };
   }
-  t.matchStrict(grantsOf('~a* +@all'), /about all keys/);
-  t.notMatch(grantsOf('<password1'), /password1/);
-  t.matchStrict(grantsOf('~a*', userWith('al', { role: 'read', keyspace: 'x' })), /differ by keyspace/);
-  t.equal(
-    describeUser(userWith('al', { role: 'write', prefix: 'a' }, { role: 'read' }), 'default'),
-    'user al on ~a* resetchannels -@all +@read +@write +@connection (~* resetchannels -@all +@read +@connection)',
-  );
+  const {
+    disabled: _disabled,
+    name: _name,
+    password: _password,
+    ...rights
+  } = assertDefined(user, 'a rule was applied');
+  return rights;
+}
+
+t.test('rules become roles where those say the same, or are refused', async (t) => {
+  t.strictSame(after(null, 'on >password1 ~* &* +@all'), { grants: [{ role: 'admin' }] });
+  t.strictSame(after(null, 'allkeys +@all -flushall'), {
+    grants: [{ role: 'admin' }],
+    channels: [],
+    denied: ['flushall'],
+  });
+  t.strictSame(after(null, '~* &* +@all -@dangerous'), { grants: [{ role: 'write' }], denied: [...DENIABLE] });
+  t.strictSame(after(null, '~a* &b* +@read', '~c* +ping'), {
+    grants: ['a', 'c'].map((prefix) => ({ role: 'read', prefix })),
+    commands: ['-@all', '+@read', '+ping'],
+    channels: ['b'],
+  });
+  for (const keys of ['~*', '~a*'])
+    t.hasStrict(after(null, `${keys} +@read +@write +@connection`), { grants: [{ role: 'write' }] }, keys);
+  const refused = ['+nope', '+select|0', '%R~x*', '~a?b*', '&a', '(~* +get)', 'nopass', '<password1', '#00', 'nope'];
+  for (const rules of [...refused, '>password1 >password2', '~a* +@all', '~a* +scan', '~* +config|set'])
+    t.matchStrict(after(null, rules), /^ERR Error in ACL SETUSER(?!.*password\d)/, rules);
 });
 
-t.test('a denial leaves the grants alone, and grants nothing when it is lifted', async (t) => {
-  const [, , reader, part] = USERS;
-  t.strictSame(applyRules('part', part ?? null, ['-flushdb', '-keys', '+keys']), {
-    user: { name: 'part', grants: part?.grants, denied: ['flushdb'] },
-    password: undefined,
+t.test('a user with several roles keeps them under denials, and loses selectors by clearselectors', async (t) => {
+  const part = userWith('al', { role: 'write', keyspace: 'default', prefix: 'a' }, { role: 'read', keyspace: 'other' });
+  t.strictSame(after(part, '>password2 clearselectors -flushdb -keys +keys'), {
+    grants: part.grants,
+    denied: ['flushdb'],
   });
-  for (const rule of ['+flushdb', '+config|set', '-get', '+@admin'])
-    t.matchStrict(applyRules('reader', reader ?? null, [rule]), /^ERR Error in ACL SETUSER modifier/, rule);
+  for (const rule of ['~a*', '+flushdb', '-get', '&*']) t.matchStrict(after(part, rule), /differ by keyspace/, rule);
+  const writer = { role: 'write', prefix: 'a' } as const;
+  t.strictSame(after(userWith('al', writer, { role: 'read' }), 'clearselectors'), { grants: [writer] });
+});
+
+t.test('an administrator does not get ACL SETUSER back with another command', async (t) => {
+  const stored = { ...userWith('al', { role: 'admin' }), denied: ['flushall'] };
+  for (const rights of [after(stored, '+flushall'), after(null, '~* &* +@all -flushall -acl|setuser', '+@write')])
+    t.ok((rights as User).commands?.includes('-acl|setuser'));
+});
+
+t.test('rules hold in transactions and scripts, and a subscriber ends with its channels', async (t) => {
+  const { cluster, sleep } = await startVirtualRedis(t, { replicas: 3 });
+  const { users } = assertDefined(cluster.node('n1').router.system, 'a keyspace votes');
+  const [root, app] = [tokenOf('root'), tokenOf('app')];
+  await users.add([userWith('root', { role: 'admin' }), userWith('app', { role: 'write' })], [root.token, app.token]);
+  const login = (
+    id: string,
+    { text }: typeof root,
+  ): ((...commands: string[]) => Promise<string[]>) & { socket: VirtualSocket } => {
+    const socket = connectTo(cluster.node(id));
+    const ask = async (...commands: string[]): Promise<string[]> => {
+      socket.send(`AUTH ${text}`, ...commands);
+      await sleep(500);
+      return socket.take().slice(1);
+    };
+    return Object.assign(ask, { socket });
+  };
+  const [admin, subscriber] = [login('n1', root), login('n2', app)];
+  await subscriber('SUBSCRIBE news');
+  t.strictSame(await admin('ACL SETUSER app resetchannels &own* -del -xgroup|create -time'), ['+OK']);
+  t.ok(subscriber.socket.isClosed);
+  for (const id of ['n1', 'n2', 'n3']) {
+    const ask = login(id, app);
+    t.matchStrict(await ask('MULTI', 'DEL k', 'EXEC', 'PUBLISH own1 x'), [/OK/, /^-NOPERM/, /^-EXECABORT/, /^:0/]);
+    for (const call of ["'del','k'", "'xgroup','create','k','g','0'", "'time'", "'publish','news','x'"])
+      t.matchStrict(await ask(`EVAL redis.call(${call}) 0`), [/^-ERR ACL failure in script/], call);
+    t.strictSame(await ask("EVAL return(redis.call('set','k','v')) 0"), ['+OK']);
+  }
+});
+
+t.test('no user gets rules while a replica would ignore them', async (t) => {
+  const cluster = await VirtualCluster.start(t, { setup: (id) => (id === 'n3' ? { release: { level: 8 } } : {}) });
+  await cluster.sleep(3000);
+  const { users } = assertDefined(cluster.node('n1').router.system, 'a keyspace votes');
+  await users.add(USERS, []);
+  for (const rules of [{ channels: [] }, { commands: ['-@all'] }])
+    await t.rejects(users.add([{ ...userWith('app'), ...rules }], []), /needs feature level 9.* Down or older: n3/);
 });
 
 t.test('no user is denied a command while a replica would not enforce that', async (t) => {

@@ -35,7 +35,10 @@ t.test('LIST, UNBLOCK and KILL reach the clients of every replica', async (t) =>
   const closed = (): readonly boolean[] => [operator, ...clients].map(({ isClosed }) => isClosed);
   t.equal(await ask(cluster, operator, `CLIENT KILL ID ${ids[2]}`), ':1');
   t.strictSame(closed(), [false, false, false, true]);
-  t.matchStrict(await ask(cluster, operator, 'MULTI', 'CLIENT KILL USER default', 'EXEC'), /-ERR CLIENT KILL goes to all/);
+  t.matchStrict(
+    await ask(cluster, operator, 'MULTI', 'CLIENT KILL USER default', 'EXEC'),
+    /-ERR CLIENT KILL goes to all/,
+  );
   t.equal(await ask(cluster, operator, 'CLIENT KILL USER default SKIPME no'), ':3');
   await cluster.until('the end of all connections', () => !closed().includes(false));
 });
@@ -64,7 +67,10 @@ t.test('a replica that is down is named, unless the answer does not depend on it
   t.equal((await ask(cluster, operator, 'CLIENT LIST')).match(/\bid=/g)?.length, 2);
   t.equal(await ask(cluster, operator, `CLIENT KILL ID ${id}`), ':1');
   for (const command of ['KILL USER default', 'KILL ID 1', 'KILL 10.0.0.1:1', 'UNBLOCK 1', 'PAUSE 1 WRITE', 'UNPAUSE'])
-    t.matchStrict(await ask(cluster, operator, `CLIENT ${command}`), /^-ERR CLIENT \w+ is not confirmed by n3 \(it is not/);
+    t.matchStrict(
+      await ask(cluster, operator, `CLIENT ${command}`),
+      /^-ERR CLIENT \w+ is not confirmed by n3 \(it is not/,
+    );
 });
 
 t.test('a replica of an older version is named', async (t) => {
