@@ -15,8 +15,11 @@ const REVISIONS_PER_MS = 2000;
 const EARLIEST_MS = Date.UTC(2023, 0);
 /** Until this time, the floor is below REVISION_MAX. */
 const LATEST_MS = Date.UTC(2085, 0);
-/** The step beyond a revision that has overtaken the floor, which takes a wrong clock. It stands for the lost writes. */
-const MARGIN = 1_000_000_000;
+/**
+ * The step beyond a revision that has overtaken the floor, which takes a wrong clock. The step stands for the lost writes.
+ * Within these bounds it equals the lead, so that the floor soon catches up after a small difference between clocks.
+ */
+const MARGIN = { min: 1000 * REVISIONS_PER_MS, max: 1_000_000_000 } as const;
 
 /** The highest revision that a jump may ask for. It leaves room for writes below the leader's predictions, which begin at 2^52. */
 export const REVISION_MAX = 4.2e15;
@@ -31,7 +34,7 @@ function isPlausible(nowMs: number): boolean {
  */
 export function revisionFloor(nowMs: number, known: number): Revision {
   const floor = REVISIONS_PER_MS * (Math.floor(isPlausible(nowMs) ? nowMs : EARLIEST_MS) - ORIGIN_MS);
-  return (floor > known ? floor : known + MARGIN) as Revision;
+  return (floor > known ? floor : known + Math.min(Math.max(known - floor, MARGIN.min), MARGIN.max)) as Revision;
 }
 
 /** Throws if the clock of `whose` is certainly wrong. A command that an operator can repeat calls it before any change. */

@@ -97,7 +97,7 @@ function nextSteps({ missing, replica }: Survivor): string {
     '  kvorum keyspace recover\n' +
     '  kvorum import <file of kvorum export>';
   return (
-    `${replica} is the only voter now, and the fencing tokens of these partitions go on above all earlier ones. Start it, then add replicas under new ids, with empty data directories:\n` +
+    `${replica} is the only voter now, and all fencing tokens go on above all earlier ones. Start it, then add replicas under new ids, with empty data directories:\n` +
     '  kvorum member add --host <name>      # in the admin directory, or with topologies written by hand:\n' +
     '  kvorum member add <new id> --peer <host:port> --http <host:port> --promote' +
     (missing.length > 0 ? refill : '')

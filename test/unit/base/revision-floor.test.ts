@@ -21,7 +21,8 @@ t.test('the floor is above the estimate for a backup from 1970, and exact until 
 });
 
 t.test('a revision that has overtaken the floor is passed by a margin', async (t) => {
-  t.equal(revisionFloor(NOW_MS, FLOOR), FLOOR + 1e9);
+  t.equal(revisionFloor(NOW_MS, FLOOR), FLOOR + 2e6);
+  t.equal(revisionFloor(NOW_MS - 2000, FLOOR), FLOOR + 4e6);
   t.equal(revisionFloor(NOW_MS - 86_400_000, FLOOR + 5), FLOOR + 5 + 1e9);
 });
 

@@ -1,5 +1,5 @@
 import { KvorumError } from '../../../base/errors/error.js';
-import type { Command, CommandResult, KvReader } from '../../../kv/types.js';
+import type { Command, CommandResult, KvReader, Operation } from '../../../kv/types.js';
 import type { RaftMember } from '../../groups/raft/member.js';
 import type { SemisyncMember } from '../../groups/semisync/member.js';
 import {
@@ -36,11 +36,11 @@ export class RecordStore {
   }
 
   /**
-   * Replaces a record by compare-and-swap; false if it no longer equals `before`. Rejects if the write fails or its
+   * Replaces a record by compare-and-swap, atomically with `also`; false if it no longer equals `before`. Rejects if the write fails or its
    * outcome is unknown.
    */
-  async replace(before: PlacedRecord, record: KeyspaceRecord): Promise<boolean> {
-    const { operations } = await submitTo(this.#system, { operations: replacement(before, record) });
+  async replace(before: PlacedRecord, record: KeyspaceRecord, ...also: readonly Operation[]): Promise<boolean> {
+    const { operations } = await submitTo(this.#system, { operations: [...replacement(before, record), ...also] });
     return operations[0]?.status === 'replaced';
   }
 

@@ -3,9 +3,9 @@ import { parseGroupId, parseOriginLog, replicaId, type GroupId, type ReplicaId }
 import { KvorumError } from '../../../base/errors/error.js';
 import { CheckpointDirectory, groupsWithCheckpoints } from '../../../storage/checkpoint-directory.js';
 import { DATA_DIR } from '../../../storage/disk-storage.js';
-import type { DirectoryLock } from '../../../storage/file-system.js';
+import type { DirectoryLock, FileSystem } from '../../../storage/file-system.js';
 import { allowsRuns, checkFormat, readIdentity, type IdentityFile } from '../../../storage/identity.js';
-import { nodeFileSystem as fs } from '../../../storage/node-file-system.js';
+import { nodeFileSystem } from '../../../storage/node-file-system.js';
 import type { CheckpointMark, CheckpointStore, RecoveredGroup } from '../../../storage/storage.js';
 import { replayLog, type Replay } from '../../../storage/wal/replay.js';
 import { returnToOwner } from './owner.js';
@@ -24,6 +24,7 @@ export interface StoppedGroup {
 
 /** The data directory of a stopped replica. It stays locked until `close`, and its WAL is only read. */
 export class StoppedDirectory {
+  readonly fs: FileSystem;
   readonly dir: string;
   readonly identity: IdentityFile;
   readonly replay: Replay;
@@ -36,7 +37,7 @@ export class StoppedDirectory {
    * Locks and opens the directory. Throws usage, data_dir_locked, data_dir_mismatch, data_dir_newer, log_corrupt or
    * checkpoint_corrupt, and then leaves nothing open.
    */
-  static async open(dir: string): Promise<StoppedDirectory> {
+  static async open(dir: string, fs: FileSystem = nodeFileSystem): Promise<StoppedDirectory> {
     if (!fs.existsSync(join(dir, DATA_DIR.log))) {
       throw new KvorumError(
         'usage',
@@ -46,23 +47,24 @@ export class StoppedDirectory {
     const lock = fs.lockSync(join(dir, DATA_DIR.lock));
     const opened = new Map<GroupId, CheckpointStore>();
     try {
-      const identity = identityOf(dir);
-      return new StoppedDirectory(dir, identity, lock, await openCheckpoints(dir, identity), opened);
+      const identity = identityOf(fs, dir);
+      return new StoppedDirectory({ fs, dir }, identity, lock, await openCheckpoints(fs, dir, identity), opened);
     } catch (error) {
       for (const store of opened.values()) await store.close();
       lock.release();
-      returnToOwner(dir);
+      if (fs === nodeFileSystem) returnToOwner(dir);
       throw error;
     }
   }
 
   private constructor(
-    dir: string,
+    { dir, fs }: { readonly fs: FileSystem; readonly dir: string },
     identity: IdentityFile,
     lock: DirectoryLock,
     checkpoints: CheckpointDirectory,
     stores: Map<GroupId, CheckpointStore>,
   ) {
+    this.fs = fs;
     this.dir = dir;
     this.#lock = lock;
     this.#checkpoints = checkpoints;
@@ -79,7 +81,7 @@ export class StoppedDirectory {
 
   #groupIds(): readonly GroupId[] {
     const logs = [...this.replay.groups.keys()].map((log) => parseOriginLog(log)?.group ?? log);
-    return [...new Set([...logs, ...groupsWithCheckpoints(fs, join(this.dir, DATA_DIR.checkpoint))])].sort();
+    return [...new Set([...logs, ...groupsWithCheckpoints(this.fs, join(this.dir, DATA_DIR.checkpoint))])].sort();
   }
 
   /** Returns the checkpoint store of a group, creating it if it is missing. */
@@ -92,7 +94,7 @@ export class StoppedDirectory {
   /** Opens a group's log and checkpoint; null if the group never stored anything. */
   #open(group: GroupId): StoppedGroup | null {
     const log = this.replay.groups.get(group);
-    const store = fs.existsSync(this.#checkpoints.pathOf(group)) ? this.storeOf(group) : null;
+    const store = this.fs.existsSync(this.#checkpoints.pathOf(group)) ? this.storeOf(group) : null;
     const mark = store?.mark ?? null;
     const hasOrigins = [...this.replay.groups.keys()].some((id) => parseOriginLog(id)?.group === group);
     if (log === undefined && mark === null && !hasOrigins) return null;
@@ -121,12 +123,12 @@ export class StoppedDirectory {
       await this.#checkpoints.close();
     } finally {
       this.#lock.release();
-      returnToOwner(this.dir);
+      if (this.fs === nodeFileSystem) returnToOwner(this.dir);
     }
   }
 }
 
-function identityOf(dir: string): IdentityFile {
+function identityOf(fs: FileSystem, dir: string): IdentityFile {
   const identity = readIdentity(fs, dir);
   if (identity === null) {
     throw new KvorumError(
@@ -139,7 +141,7 @@ function identityOf(dir: string): IdentityFile {
 }
 
 /** Opens the checkpoints without background work: nothing is compacted or migrated. */
-function openCheckpoints(dir: string, identity: IdentityFile): Promise<CheckpointDirectory> {
+function openCheckpoints(fs: FileSystem, dir: string, identity: IdentityFile): Promise<CheckpointDirectory> {
   return CheckpointDirectory.open({
     fs,
     dir: join(dir, DATA_DIR.checkpoint),

@@ -1,4 +1,3 @@
-import { copyFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { assert, assertDefined } from '../../../base/assert.js';
 import {
@@ -17,7 +16,7 @@ import { systemClock } from '../../../base/clock.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
 import { createPrng } from '../../../base/prng.js';
-import { revisionsWithin } from '../../../base/revision-bump.js';
+import { checkClock, revisionFloor } from '../../../base/revision-floor.js';
 import { systemScheduler } from '../../../base/scheduler.js';
 import type { Entry } from '../../../engines/entry.js';
 import { createRaft } from '../../../engines/raft/index.js';
@@ -31,8 +30,8 @@ import { readQuorum } from '../../../engines/semisync/quorum-history.js';
 import { reopenedLevel, stageOf } from '../../../kv/closing.js';
 import { BatchBuilder, KvStateMachine } from '../../../state-machine/index.js';
 import { DATA_DIR } from '../../../storage/disk-storage.js';
+import { readFileSync, replaceFileSync } from '../../../storage/file-system.js';
 import { writeIdentity } from '../../../storage/identity.js';
-import { nodeFileSystem as fs } from '../../../storage/node-file-system.js';
 import type { BootstrapRecord, CheckpointMark, LogRecord } from '../../../storage/storage.js';
 import { SegmentedLog } from '../../../storage/wal/segmented-log.js';
 import { membershipCodec } from '../../../wire/membership-codec.js';
@@ -40,6 +39,7 @@ import { isOfRecord } from '../../groups/groups.js';
 import { recoverLog } from '../../groups/ordered/recover.js';
 import { identityFrom, identityPut, recoveryPut } from '../founding/cluster-identity.js';
 import { reconcile } from '../../groups/raft/recover.js';
+import { floorOfAll, highestFloor } from '../metadata/floors.js';
 import { groupsOfRecord, readRecords, recordOf, startOf, SYSTEM_GROUP } from '../metadata/records.js';
 import { foldLog } from '../splits/former-parents.js';
 import { cancellation, closing } from '../splits/split.js';
@@ -59,6 +59,12 @@ import {
 import { NO_REPAIR, type RepairRecord } from '../../../storage/repair-record.js';
 import { INTENTS_DELETE } from '../members/intents.js';
 
+/** The revision floor of a recovery, and the keyspaces of which the survivor has a partition. */
+export interface Jump {
+  readonly floor: Revision;
+  readonly keyspaces: readonly string[];
+}
+
 /** The state of one group on a surviving replica, and the WAL records that make the survivor its only voter. */
 export interface GroupPlan {
   readonly group: GroupId;
@@ -74,11 +80,8 @@ export interface GroupPlan {
   readonly members: readonly ReplicaId[];
   /** All other replicas that were ever members of the group. */
   readonly others: readonly ReplicaId[];
-  /**
-   * Builds the WAL records of the recovery. `folder` is the new identity of the data directory, and `revisions` has the new
-   * revision of each recovered group of users' keys.
-   */
-  records(folder: string, revisions?: ReadonlyMap<GroupId, Revision>): readonly LogRecord[];
+  /** Builds the WAL records of the recovery. `folder` is the new identity of the data directory. */
+  records(folder: string, jump: Jump): readonly LogRecord[];
   /**
    * The initial membership of a Raft group without a checkpoint, else null. Log replay starts from it, and the
    * rewritten IDENTITY file no longer records it.
@@ -198,7 +201,7 @@ function planRaft(stopped: StoppedDirectory, group: StoppedGroup): GroupPlan {
     members: [...new Set(own)],
     others: [...own, ...membership.removed].filter((id) => id !== self),
     formedWith: group.mark === null && first.voters.length > 0 ? first : null,
-    records: (folder, revisions = new Map()) => {
+    records: (folder, jump) => {
       const steps = stepsTo(self, membership, folder);
       const entries = steps.map((step, at): Entry => {
         const payload = membershipCodec.encode(step);
@@ -207,12 +210,11 @@ function planRaft(stopped: StoppedDirectory, group: StoppedGroup): GroupPlan {
       const last = entries.at(-1);
       assert(last !== undefined, 'the last step gives the data directory its new identity');
       const placed = { index: last.index, membership: membershipCodec.decode(last.payload) };
-      if (group.group === SYSTEM_GROUP)
-        entries.push(
-          newIdentity(stopped, { index: indexAfter(last.index), term: next }, folder, [...revisions.keys()]),
-        );
+      const position = { index: indexAfter(last.index), term: next };
       entries.push(
-        ...raising(stopped, group, revisions.get(group.group), indexAfter(lastIndex, entries.length + 1), next),
+        group.group === SYSTEM_GROUP
+          ? newIdentity(stopped, position, folder, jump)
+          : raising(stopped, group, position, jump),
       );
       return [
         ...restartOf(group, recovered.entries.length === 0 ? recovered : null),
@@ -228,17 +230,16 @@ function planRaft(stopped: StoppedDirectory, group: StoppedGroup): GroupPlan {
   };
 }
 
-/** A recovery may use revisions a second time, so the cluster begins a new history: earlier positions are refused. */
+/** A recovery may have lost writes, so the cluster begins a new history: earlier positions are refused. */
 function newIdentity(
   stopped: StoppedDirectory,
   position: Pick<Entry, 'index' | 'term'>,
   folder: string,
-  raised: readonly GroupId[],
+  { floor, keyspaces }: Jump,
 ): Entry {
   const builder = new BatchBuilder();
-  const keyspaces = new Set(raised.map((group) => parseGroupId(group).keyspace));
   const metadata = assertDefined(metadataIn(stopped), 'the system group is being recovered');
-  builder.addCommand({ operations: [recoveryPut(metadata, [...keyspaces])] });
+  builder.addCommand({ operations: [recoveryPut(metadata, keyspaces), ...floorOfAll(floor)] });
   builder.addCommand({ operations: [identityPut(identityFrom(folder))] });
   builder.addCommand({ operations: [INTENTS_DELETE] }); // The survivor stays, even if it was leaving.
   // The parents have all of the survivor's keys, whereas the children may be incomplete, or have the former voters.
@@ -256,42 +257,31 @@ function readerOf(stopped: StoppedDirectory, group: GroupId): KvReader {
 }
 
 /**
- * The entry that raises a group's revision, and so its fencing tokens; none without a revision. It first reopens a group
+ * The entry that raises a group's revision, and so its fencing tokens. It first reopens a group
  * that a split has closed, of which the survivor's system group may not even know.
  */
 function raising(
   stopped: StoppedDirectory,
   { group }: StoppedGroup,
-  revision: Revision | undefined,
-  index: LogIndex,
-  entryTerm: Term,
-): readonly Entry[] {
-  if (revision === undefined) return [];
+  position: Pick<Entry, 'index' | 'term'>,
+  { floor }: Jump,
+): Entry {
   const builder = new BatchBuilder();
   const { closingLevel = 0 } = readerOf(stopped, group);
   if (stageOf(closingLevel) !== 0) builder.addCommand(closing(reopenedLevel(closingLevel)));
-  builder.addCommand({ operations: [], minRevision: revision });
-  return [{ index, term: entryTerm, kind: 'commands', payload: builder.take() }];
+  builder.addCommand({ operations: [], minRevision: floor });
+  return { ...position, kind: 'commands', payload: builder.take() };
 }
 
-/** The most that a recovery adds to all groups together. The revision of a keyspace is a sum, and must stay exact. */
-const RAISE_MAX = 10 ** 15;
-
-/** For each group of users' keys, a revision above any that the lost replicas can have issued. */
-function raisedRevisions(stopped: StoppedDirectory, plans: readonly GroupPlan[]): ReadonlyMap<GroupId, Revision> {
-  const nowMs = systemClock.wallMs();
-  const segment = stopped.replay.segments.at(-1);
-  const writtenMs = segment === undefined ? nowMs : statSync(segment.path).mtimeMs;
+/** The one floor for all groups of users' keys, also for those that the survivor has missed. */
+function jumpOf(stopped: StoppedDirectory, plans: readonly GroupPlan[], nowMs: number): Jump {
   const groups = plans.filter(({ group }) => group !== SYSTEM_GROUP);
-  return new Map(
-    groups.map((group) => {
-      const { nowMs: loggedMs, revision } = readerOf(stopped, group.group);
-      // Copying a directory, or running without a majority, renews the time of its files. A group with locks logs its own time.
-      const knownMs = loggedMs === null || loggedMs === 0 ? writtenMs : Math.min(writtenMs, loggedMs);
-      const raise = Math.min(revisionsWithin(nowMs - knownMs), Math.floor(RAISE_MAX / groups.length));
-      return [group.group, (revision + raise) as Revision];
-    }),
+  const metadata = metadataIn(stopped);
+  const known = groups.reduce(
+    (highest, { group }) => Math.max(highest, readerOf(stopped, group).revision),
+    metadata === null ? 0 : highestFloor(metadata),
   );
+  return { floor: revisionFloor(nowMs, known), keyspaces: [...new Set(groups.map(({ keyspace }) => keyspace))] };
 }
 
 /** Creates a Raft core only to interpret the recovered log as a restart would; it is never stepped. */
@@ -390,11 +380,9 @@ function planSemisync(stopped: StoppedDirectory, group: StoppedGroup, founders: 
     members: voters,
     others: members.slots.filter((id) => id !== self),
     formedWith: null,
-    records: (_folder, revisions) => {
-      const entries = [
-        ...own,
-        ...raising(stopped, group, revisions?.get(group.group), indexAfter(last.index, own.length + 1), next),
-      ];
+    records: (_folder, jump) => {
+      const position = { index: indexAfter(last.index, own.length + 1), term: next };
+      const entries = [...own, raising(stopped, group, position, jump)];
       return [
         ...restartOf(group, recovered.restarted ? recovered : null),
         {
@@ -445,10 +433,12 @@ export async function recoverAlone(
   stopped: StoppedDirectory,
   plans: readonly GroupPlan[],
   folder: string,
+  nowMs = systemClock.wallMs(),
 ): Promise<string> {
-  const { dir, identity, self } = stopped;
+  const { dir, fs, identity, self } = stopped;
+  checkClock(nowMs, 'this host');
   const copy = join(dir, `IDENTITY.before-${folder.slice(0, 8)}`);
-  copyFileSync(join(dir, 'IDENTITY'), copy);
+  replaceFileSync(fs, dir, copy, readFileSync(fs, join(dir, 'IDENTITY')));
   for (const plan of plans) await keepFirstMembers(stopped, plan);
   const before = identity.formation?.removed ?? [];
   const others = [...(identity.formation?.prepared ?? []).map(({ id }) => id), ...plans.flatMap((plan) => plan.others)];
@@ -457,8 +447,8 @@ export async function recoverAlone(
   const formation = { prepared: [{ id: self, folder }], formed: true, joining: false, removed };
   writeIdentity(fs, dir, { ...identity, folder, formation, history: identityFrom(folder), repair });
   for (const plan of plans) await plan.begin?.();
-  const revisions = raisedRevisions(stopped, plans);
-  const records = plans.flatMap((plan) => plan.records(folder, revisions));
+  const jump = jumpOf(stopped, plans, nowMs);
+  const records = plans.flatMap((plan) => plan.records(folder, jump));
   await append(stopped, records);
   return copy;
 }
@@ -478,7 +468,7 @@ function withDirectoryId({ incarnations }: RepairRecord, id: ReplicaId, folder: 
 
 const SEGMENT_BYTES = 64 * 1024 * 1024;
 
-async function append({ dir, identity, self }: StoppedDirectory, records: readonly LogRecord[]): Promise<void> {
+async function append({ dir, fs, identity, self }: StoppedDirectory, records: readonly LogRecord[]): Promise<void> {
   const log = await new Promise<SegmentedLog>((resolve, reject) => {
     const opened = SegmentedLog.open({
       fs,

@@ -18,6 +18,7 @@ import type { UnavailablePartition } from '../../system-control.js';
 import type { Leadership } from '../leaders/leadership.js';
 import { diagnose, holdersIn, narrowed, readStallReport, recoveryOf, refilled, stallKey, stallReport, withRecovery, type Presence } from './lost-majorities.js'; // prettier-ignore
 import { floorOf } from './move-driver.js';
+import type { Floors } from '../metadata/floors.js';
 import { submitTo, type RecordStore } from '../metadata/record-store.js';
 import { groupBetween, type PlacedRecord, type Recovery } from '../metadata/records.js';
 import { Steps } from '../metadata/steps.js';
@@ -34,6 +35,7 @@ export interface LostCopies {
 export interface PartitionRecoveryOptions {
   readonly system: RaftMember;
   readonly store: RecordStore;
+  readonly floors: Pick<Floors, 'raising'>;
   readonly self: ReplicaId;
   readonly members: ReadonlyMap<GroupId, AnyMember>;
   readonly topology: Pick<Topology, 'timing'>;
@@ -175,7 +177,8 @@ export class PartitionRecovery {
         (before, each) => ({ ...before, ...this.#accepted(before, each, revision) }),
         record,
       );
-      return store.replace(record, next);
+      const known = Math.max(...asked.map(({ member }) => member.revision));
+      return store.replace(record, next, this.#options.floors.raising(record.config.name, known));
     }
     const sound = own.filter(({ member }) => this.#options.lost?.isRebuilding(member.group) !== true);
     const waiting = sound.filter(({ member }) => !this.#isAlone(member, record));

@@ -123,8 +123,10 @@ export class RecoveryControl implements Control {
       const due = plans.filter(({ waitsFor }) => waitsFor.length === 0);
       if (due.length === 0) return plans;
       const next = due.reduce<KeyspaceRecord>((before, plan) => this.#begun(before, plan), record);
-      const floor = group.floors.raising(config.name, this.#options.knownRevision(config.name));
-      const { operations } = await this.#options.submit([...replacement(record, next), floor]);
+      // A survivor notes the floor itself, since it knows its partition's revision.
+      const isEmptied = due.some(({ survivors }) => survivors.length === 0);
+      const floor = isEmptied ? [group.floors.raising(config.name, this.#options.knownRevision(config.name))] : [];
+      const { operations } = await this.#options.submit([...replacement(record, next), ...floor]);
       await this.#options.until(() => current()?.revision !== record.revision);
       if (operations[0]?.status !== 'replaced') continue;
       const isOver = (): boolean =>
