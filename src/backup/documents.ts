@@ -80,6 +80,8 @@ export interface PartHead extends KeyspaceSettings {
   readonly since?: number;
   /** The active write quorum of a `semisync` group, which may differ from the keyspace's options. */
   readonly write_quorum?: number;
+  /** The members of a leaderless group that may alone have had acknowledged writes, and did not answer; absent if none. */
+  readonly unheard?: readonly string[];
   /** True if the group was in import mode. */
   readonly importing?: true;
   readonly moving?: readonly MovingKey[];

@@ -185,24 +185,36 @@ t.test('a full backup and two increments under load, after the loss of all hosts
   t.equal((await connect({ node: urlOf(second), keyspace: 'likes' }).get('a'))?.value, '1');
 });
 
-t.test('a backup or export of all keyspaces warns if no majority confirms their list', async (t) => {
+t.test('a backup or export of all keyspaces fails if no majority confirms their list', async (t) => {
   const folder = testDirectory(t);
   const keyspaces = { default: { engine: 'semisync', leader: 'n1', writeQuorum: 0, allowAsync: true } };
   const cluster = await startCalmCluster(keyspaces, join(folder, 'data'));
   t.teardown(() => cluster.close());
   await connect({ node: urlOf(cluster), timeoutMs: PATIENCE_MS }).put('k', 'v');
-  const warningsOf = async (...flags: string[]): Promise<unknown> => {
-    const taken = await run(['backup', join(folder, 'all.backup'), '--node', urlOf(cluster), '-o', 'json', ...flags]);
-    t.equal(taken.exit, 0, taken.stderr);
-    return (JSON.parse(taken.stdout) as { warnings: unknown }).warnings;
+  const ended = async (...args: string[]): Promise<unknown> => {
+    const { exit, stderr } = await run([...args, '--node', urlOf(cluster)]);
+    return [exit, stderr.includes('left out: any keyspace that was created without this replica')];
   };
-  const exported = async (): Promise<string> => (await run(['export', '--node', urlOf(cluster)])).stderr;
-  t.strictSame([await warningsOf('--no-users'), await exported()], [[], 'default: 1 keys\n']);
+  const backup = ['backup', join(folder, 'all.backup'), '--no-users'];
+  t.strictSame([await ended(...backup), await ended('export')], [[0, false], [0, false]]); // prettier-ignore
   await Promise.all(cluster.nodes.slice(1).map((node) => node.close()));
-  const warning = 'This replica reaches no majority, so a keyspace that was created without it is left out.';
-  t.strictSame(await warningsOf('--no-users'), [warning]);
-  t.equal(await exported(), `warning: ${warning}\ndefault: 1 keys\n`);
-  t.strictSame(await warningsOf('--keyspace', 'default'), []);
+  t.strictSame([await ended(...backup), await ended('export')], [[2, true], [2, true]]); // prettier-ignore
+  t.strictSame(await ended(...backup, '--keyspace', 'default'), [0, false]);
+});
+
+t.test('a backup or export fails if silent replicas may have further writes of a leaderless keyspace', async (t) => {
+  const folder = testDirectory(t);
+  const keyspaces = { default: { engine: 'lww', writes: 'quorum' }, likes: { engine: 'lww' } };
+  const cluster = await startCalmCluster(keyspaces, join(folder, 'data'));
+  t.teardown(() => cluster.close());
+  await connect({ node: urlOf(cluster), timeoutMs: PATIENCE_MS }).put('k', 'v');
+  await Promise.all(cluster.nodes.slice(1).map((node) => node.close()));
+  const file = join(folder, 'all.backup');
+  for (const args of [['backup', file], ['export'], ['export', '--format', 'rdb']]) {
+    const stderr = /left out: any writes to keyspace default that only n2, n3 had/;
+    t.matchStrict(await run([...args, '--node', urlOf(cluster)]), { exit: 2, stderr });
+  }
+  t.hasStrict(await run(['restore', file, '--verify']), { exit: 0 }, 'the file is complete');
 });
 
 t.test('metrics show the free disk space, and the time of the last backup', async (t) => {

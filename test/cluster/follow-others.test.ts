@@ -43,17 +43,18 @@ t.test('--verify tells a delivery count or an idle consumer from another value',
   });
 });
 
-t.test('--overwrite keeps a database that is empty at the source, and says so', async (t) => {
+t.test('keys in a database that is empty at the source stop --follow, and --verify counts them', async (t) => {
   const [redis, url] = await sourceOf(t, startReferenceRedis, AT_ONCE);
-  const { client, finish, follow } = await moveFrom(t, url);
+  const { cli, client, finish, follow } = await moveFrom(t, url);
   await client.put('own', '1');
   await say(redis, 'SELECT 1; SET a 1');
-  const importer = await inSync(follow('--overwrite'));
-  await say(redis, 'SELECT 0; INCR later');
-  t.matchStrict(await failure(importer), /database 0 is empty at the source[^]*Keyspace default has keys/);
+  t.matchStrict(
+    await failure(follow('--overwrite')),
+    /Database 0 is empty at the source, but keyspace default has keys/,
+  );
+  await finish(await inSync(follow('--exclude', 'own')));
   t.equal((await client.get('own'))?.value, '1');
-  await client.delete('own');
-  await finish(await inSync(follow()));
+  t.matchStrict(await cli('import', url, '--verify'), { exit: 9, stdout: /1 only in the cluster \(own\)/ });
 });
 
 t.test('a writer that still runs at Ctrl-C leaves the import unfinished', async (t) => {

@@ -81,7 +81,7 @@ t.test('keys come from files, backups and Redis', async (t) => {
     t.matchStrict(await client.get('far'), { expiresAtMs: Number.MAX_SAFE_INTEGER });
     const args = ['import', `redis://127.0.0.1:${redis.port}/0`, '--keyspace', 'likes'];
     const { exit, stderr, stdout } = await kvorum(args);
-    t.hasStrict({ exit, stdout }, { exit: 0, stdout: '2 keys imported, 0 had expired\n' });
+    t.hasStrict({ exit, stdout }, { exit: 2, stdout: '2 keys imported, 0 had expired\n' });
     t.matchStrict(stderr, /1 of type list \(list\)/);
     t.matchStrict(stderr, /1 of type hash \(hash\), as the engine lww of keyspace likes holds only strings/);
     t.matchStrict(stderr, containing('1 of type set (\\x1b[2J\\nset)'));

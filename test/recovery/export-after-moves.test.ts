@@ -31,7 +31,7 @@ t.test('the exports of data directories skip the partitions that have moved away
     ENGINES.flatMap((name) => KEYS.map((key) => `${name} ${key}`)).sort(),
   );
   const drained = await run(['export', cluster.dirOf('n2')]);
-  t.strictSame([drained.exit, drained.stdout], [0, '']);
+  t.strictSame([drained.exit, drained.stdout], [2, '']);
   for (const name of ENGINES) t.matchStrict(drained.stderr, new RegExp(`partitions 0, 1 of ${name}, of which`));
 });
 
@@ -49,7 +49,7 @@ t.test('an export names the writes that lie between an outdated checkpoint and t
   await new Promise<void>((resolve) => storage.log.append([record], true, resolve));
   await cluster.stopAll();
   const { exit, stderr, stdout } = await run(['export', cluster.dirOf('n1')]);
-  t.strictSame([exit, stdout.match(/"key":"\w+"/g)], [0, ['"key":"early"']]);
+  t.strictSame([exit, stdout.match(/"key":"\w+"/g)], [2, ['"key":"early"']]);
   t.matchStrict(
     stderr,
     /^left out: the writes to default\/0 after entry \d+, since its checkpoint ends before its log/m,

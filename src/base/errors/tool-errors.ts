@@ -58,7 +58,7 @@ export const TOOL_ERRORS = {
     resp: 'ERR',
     exit: 2,
     retry: 'never',
-    help: 'docs/moving-from-redis.md lists the causes, and what to do about each.',
+    help: 'The lines that begin with "left out:" name the data and the cause. All else was copied.',
   },
   follow_stopped: {
     title: 'The import cannot keep the cluster equal to Redis',

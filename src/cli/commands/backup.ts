@@ -13,6 +13,7 @@ import { PartLostError } from '../transfer/queued-parts.js';
 import { readEarlier } from '../transfer/earlier-backup.js';
 import { bytesText, Progress } from '../transfer/progress.js';
 import { unfinishedWarnings } from '../transfer/restore-unfinished.js';
+import { Findings } from '../transfer/findings.js';
 import { LIST_UNCONFIRMED, takeBackup } from '../transfer/take-backup.js';
 import { printJson } from '../output/json.js';
 import { formatTable } from '../output/table.js';
@@ -22,6 +23,7 @@ const HELP = `
 The cluster keeps serving. Each partition is saved from its own consistent snapshot, with every write acknowledged
 before the backup and nothing after the printed revision. The file also holds the options of the keyspaces and,
 unless --keyspace is given, the function libraries, and all users and tokens with the hashes of their secrets.
+If a replica that may alone have writes of a lww or causal keyspace does not answer, the file is written, and the exit code is 2.
 With --since the backup is incremental: it holds the writes and deletes since an earlier backup, full or incremental.
 
 Examples:
@@ -64,7 +66,7 @@ async function run(path: string, flags: BackupFlags, command: Command, attempt =
   command.setOptionValue('keyspace', undefined); // Keep the client unbound to a keyspace: the backup requests each by name.
   if (since !== undefined) await refuseSameFile(path, since);
   const file = await OutputFile.open(path);
-  const progress = new Progress();
+  const [progress, findings] = [new Progress(), new Findings()];
   try {
     const onRead = (bytes: number): void => progress.show(() => `read ${bytesText(bytes)} of ${since}`);
     const earlier =
@@ -84,8 +86,9 @@ async function run(path: string, flags: BackupFlags, command: Command, attempt =
     await file.finish();
     progress.end();
     const isFollowed = followed.some(({ keyspace }) => names.length === 0 || names.includes(keyspace));
+    if (!isListCurrent && names.length === 0) findings.omit(LIST_UNCONFIRMED);
+    for (const part of parts) findings.omitUnheard(part);
     const warnings = [
-      ...(isListCurrent || names.length > 0 ? [] : [LIST_UNCONFIRMED]),
       ...warningsOf(head, users),
       ...unfinishedWarnings(parts),
       ...lateWarnings(late),
@@ -96,12 +99,13 @@ async function run(path: string, flags: BackupFlags, command: Command, attempt =
     for (const stream of [process.stdout, process.stderr])
       stream.removeAllListeners('error').on('error', () => undefined);
     for (const warning of warnings) process.stderr.write(`warning: ${warning}\n`);
-    if (wantsJson(command) && !file.isStdout)
-      return printJson({ file: path, keys, bytes, parts, ...userCounts(head), warnings });
     const out = file.isStdout ? process.stderr : process.stdout;
-    out.write(
-      `${partsTable(parts)}\n${usersText(head)}${librariesText(head)}${summaryText(keys, bytes, progress.seconds)}\n`,
-    );
+    if (wantsJson(command) && !file.isStdout)
+      printJson({ file: path, keys, bytes, parts, ...userCounts(head), warnings });
+    else
+      out.write(
+        `${partsTable(parts)}\n${usersText(head)}${librariesText(head)}${summaryText(keys, bytes, progress.seconds)}\n`,
+      );
   } catch (error) {
     progress.end();
     file.discard();
@@ -110,6 +114,8 @@ async function run(path: string, flags: BackupFlags, command: Command, attempt =
     if (!isCurable || file.directory === undefined || since === '-' || attempt === ATTEMPTS_MAX) throw error;
     await run(path, { ...flags, keyspace: names }, command, attempt + 1);
   }
+  findings.print();
+  findings.check('the backup holds all else, and can be restored');
 }
 
 function lateWarnings(late: readonly string[]): readonly string[] {

@@ -26,6 +26,7 @@ import type { KvorumClient } from '../../client/client.js';
 import { exportBackup, exportCluster, type ExportedPage } from '../transfer/export-source.js';
 import { exportedGroups } from '../transfer/exported-groups.js';
 import { EXPORTED_UNFINISHED, isMarkerItem } from '../transfer/follow/legacy/marks.js';
+import { Findings } from '../transfer/findings.js';
 import { lineOf } from '../transfer/json-lines.js';
 import { prefixOption } from '../transfer/key-prefix.js';
 import { exportRdb } from '../transfer/redis-files/rdb-export.js';
@@ -36,7 +37,7 @@ const HELP = `
 Prints one key per line: {"keyspace":"default","key":"a","value":"1","revision":7}. Bytes that are not UTF-8 go into
 "key_base64" and "value_base64". A collection has "type" and "elements", and a large one takes several lines.
 Without a source, the running cluster at --node is read, each partition from a consistent snapshot. To export a data
-directory, stop its replica first; its log is not modified.
+directory, stop its replica first; its log is not modified. If data is left out, the exit code is 2.
 
 --format rdb writes the databases and function libraries of the running cluster as a file that Redis 7.0 and later and
 Valkey load. Expiring hash fields need rdb-redis-7.4 or rdb-valkey-9, which only that server and its successors load.
@@ -79,30 +80,45 @@ export function exportCommand(): Command {
 }
 
 async function run(sources: readonly string[], flags: ExportFlags, command: Command): Promise<void> {
+  const findings = new Findings();
+  await exportFrom(sources, flags, command, findings);
+  findings.print();
+  findings.check('the export holds all else');
+}
+
+async function exportFrom(
+  sources: readonly string[],
+  flags: ExportFlags,
+  command: Command,
+  findings: Findings,
+): Promise<void> {
   const { at, format, keyspace, prefix } = flags;
   const [first] = sources;
   if (!sources.some(isArchive)) refuseTime(at, first);
   if (first === undefined) {
-    if (keyspace === undefined) await confirmKeyspaces(clientOf(command));
-    if (format !== 'jsonl') return await exportRdb(clientOf(command), format, keyspace, prefix);
-    return await exportPages(exportCluster(clientOf(command), keyspace === undefined ? [] : [keyspace]), flags);
+    if (keyspace === undefined) await confirmKeyspaces(clientOf(command), findings);
+    if (format !== 'jsonl') return await exportRdb(clientOf(command), format, keyspace, findings, prefix);
+    return await exportPages(
+      exportCluster(clientOf(command), keyspace === undefined ? [] : [keyspace], findings),
+      flags,
+    );
   }
   if (format !== 'jsonl')
     throw new KvorumError(
       'usage',
       'An RDB file is written from the running cluster: restore the source into one first',
     );
-  if (sources.length === 1 && !isArchive(first) && !isFile(first)) return await exportAll(first, flags);
+  if (sources.length === 1 && !isArchive(first) && !isFile(first)) return await exportAll(first, flags, findings);
   const warn = (warning: string): void => void process.stderr.write(`warning: ${visible(warning)}\n`);
   const wanted = { at, keyspaces: keyspace === undefined ? [] : [keyspace], isForRestore: false, warn };
   await withSources(sources, wanted, (files) => exportPages(exportBackup(files, keyspace), flags));
 }
 
-/** Lets the replica learn of all keyspaces that have been created, or warns. Reading its settings makes it catch up. */
-async function confirmKeyspaces(client: KvorumClient): Promise<void> {
+/** Lets the replica learn of all keyspaces that have been created, if it can. Reading its settings makes it catch up. */
+async function confirmKeyspaces(client: KvorumClient, findings: Findings): Promise<void> {
   await client.status(); // Outside the retries, a wrong address fails at once.
   const { access } = await settingsOf(client);
-  if (access?.current === false) process.stderr.write(`warning: ${LIST_UNCONFIRMED}\n`);
+  if (access?.current === false) findings.omit(LIST_UNCONFIRMED);
 }
 
 /** Whether the source is a file or pipe. A missing path is treated as a directory, whose reader reports it. */
@@ -132,7 +148,7 @@ async function print(text: string): Promise<void> {
   if (text !== '' && !process.stdout.write(text)) await once(process.stdout, 'drain');
 }
 
-async function exportAll(dir: string, flags: ExportFlags): Promise<void> {
+async function exportAll(dir: string, flags: ExportFlags, findings: Findings): Promise<void> {
   const { keyspace } = flags;
   const stopped = await StoppedDirectory.open(dir);
   try {
@@ -154,15 +170,18 @@ async function exportAll(dir: string, flags: ExportFlags): Promise<void> {
       stopped.identity.layouts ?? [],
       deleted,
       unfetched,
+      stopped.self,
     );
     for (const group of groups) {
       const isSystemByName = keyspace !== undefined && group.group === SYSTEM_GROUP;
-      if (current.has(group.group) || isSystemByName) await exportGroup(stopped, group, flags);
+      if (current.has(group.group) || isSystemByName) await exportGroup(stopped, group, flags, findings);
       const children = parents.get(group.group);
-      if (children !== undefined) await exportGroup(stopped, group, flags, (key) => isOfAny(children, key));
+      if (children !== undefined) await exportGroup(stopped, group, flags, findings, (key) => isOfAny(children, key));
     }
     for (const each of leftOut) {
-      if (keyspace === undefined || each.keyspace === keyspace) process.stderr.write(`left out: ${each.text}\n`);
+      if (keyspace !== undefined && each.keyspace !== keyspace) continue;
+      if (each.isObsolete === true) process.stderr.write(`passed over: ${each.text}\n`);
+      else findings.omit(each.text);
     }
   } finally {
     await stopped.close();
@@ -179,6 +198,7 @@ async function exportGroup(
   stopped: StoppedDirectory,
   group: StoppedGroup,
   flags: ExportFlags,
+  findings: Findings,
   isWanted: (key: KeyString) => boolean = () => true,
 ): Promise<void> {
   const { committed: committedOnly = false, prefix = '' } = flags;
@@ -192,17 +212,16 @@ async function exportGroup(
     }
   }
   process.stderr.write(`${groupLabel(group.group)}: ${keys} keys${unsureText(group, unsure, committedOnly)}\n`);
+  if (group.engine === 'leaderless' && unsure > 0)
+    findings.omit(`${unsure} batches of ${groupLabel(group.group)}, which depend on writes that are not here`);
   const { log, mark } = group;
   if (mark === null || (log?.baseIndex ?? 0) <= mark.index) return;
   const writes = `the writes to ${groupLabel(group.group)} after entry ${mark.index}`;
-  process.stderr.write(
-    `left out: ${writes}, since its checkpoint ends before its log begins: export another replica\n`,
-  );
+  findings.omit(`${writes}, since its checkpoint ends before its log begins: export another replica`);
 }
 
 function unsureText({ engine }: StoppedGroup, unsure: number, committedOnly: boolean): string {
-  if (unsure === 0) return '';
-  if (engine === 'leaderless') return `; ${unsure} batches are left out, as they depend on writes that are not here`;
+  if (unsure === 0 || engine === 'leaderless') return '';
   const what = `${unsure} log entries that are not known to be committed`;
   return committedOnly ? `, without ${what}: acknowledged writes may be among them` : `, with ${what}`;
 }

@@ -36,10 +36,10 @@ import { checkReplacesNothing } from '../transfer/replaced-keys.js';
 const HELP = `
 From Redis or Valkey, it reads a running server, all masters of a Redis Cluster, an RDB file, or an append-only file or
 directory. Each database goes to the database of its number, with expiries and function libraries. An address that ends
-with a database, or --keyspace, takes one database into one keyspace. What does not fit is listed, and the exit code is 2.
+with a database, or --keyspace, takes one database into one keyspace. Whatever is left out is listed, and the exit code is 2.
 
 --follow connects as a replica, loads the snapshot, and applies every later write exactly once. Stop the writers and press
-Ctrl-C: it catches up and exits with 0. Its databases must be empty at first; with --overwrite, it deletes all their keys.
+Ctrl-C: it catches up and exits with 0. Its databases must be empty at first; --overwrite empties those that have keys in Redis.
 If Redis is gone before that, --finish keeps the copy and restores its expiries.
 
 JSON lines have the format of \`kvorum export\`, one key per line: {"key":"a","value":"1"}. "keyspace" and "expires_at_ms"
@@ -304,7 +304,8 @@ async function dryRun(source: ImportSource, flags: ImportFlags, run: Run, advise
 }
 
 async function verify(source: ImportSource, run: Run): Promise<void> {
-  const { differences, equal } = await compare(run.client, source, run);
+  const targets = [...source.targets, ...run.targets.othersBelow(source.databases ?? 0, source.targets)];
+  const { differences, equal } = await compare(run.client, { ...source, targets }, run);
   const different = differences.reduce((sum, { sample }) => sum + sample.count, 0);
   const listed = differences.map(({ keyspace, kind, sample: { count, names } }) => ({ kind, keyspace, count, names }));
   const lines = [`${equal} keys are equal, ${different} differ`, ...differences.map(({ text }) => visible(text))];

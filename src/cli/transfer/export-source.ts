@@ -3,6 +3,7 @@ import { ITEMS_BYTES } from '../../backup/frames.js';
 import type { KvorumClient } from '../../client/client.js';
 import { itemsOf, readChain, type NamedFile } from './backup-chain.js';
 import { openCut } from './cut.js';
+import type { Findings } from './findings.js';
 import { copyKeyspace } from './keyspace-copy.js';
 
 /** An item keeps its frame in memory, and those of a chain may each have another frame. */
@@ -18,12 +19,13 @@ export interface ExportedPage {
 export async function* exportCluster(
   client: KvorumClient,
   names: readonly string[],
+  findings?: Findings,
 ): AsyncGenerator<ExportedPage, void, undefined> {
   using cut = await openCut(client, names);
   for (const view of cut.views) {
     const { keyspace } = view;
     yield { keyspace, items: [] }; // An empty keyspace is reported too.
-    for await (const items of copyKeyspace(client, view, { cut })) yield { keyspace, items };
+    for await (const items of copyKeyspace(client, view, { cut, findings })) yield { keyspace, items };
   }
   await cut.confirm();
 }

@@ -1,4 +1,4 @@
-import { parseGroupId, type GroupId } from '../../base/brand.js';
+import { parseGroupId, type GroupId, type ReplicaId } from '../../base/brand.js';
 import type { KeyspaceLayout } from '../../base/layout.js';
 import { groupsOfRecord, SYSTEM_GROUP, type PlacedRecord } from '../../replica/control/metadata/records.js';
 import type { AbsentPartition } from '../../replica/control/offline/survivor-groups.js';
@@ -8,8 +8,8 @@ export interface ExportedGroups {
   readonly current: ReadonlySet<GroupId>;
   /** The kept parents of missed splits, each with the partitions that are exported from it. */
   readonly parents: ReadonlyMap<GroupId, readonly AbsentPartition[]>;
-  /** The omissions of an export of these groups, a line for each keyspace or group. */
-  readonly leftOut: readonly { readonly keyspace: string; readonly text: string }[];
+  /** The omissions of an export of these groups, a line for each keyspace or group. An obsolete group has no present keys. */
+  readonly leftOut: readonly { readonly keyspace: string; readonly text: string; readonly isObsolete?: true }[];
 }
 
 /**
@@ -23,6 +23,7 @@ export function exportedGroups(
   layouts: readonly KeyspaceLayout[],
   deleted: readonly GroupId[] = [],
   unfetched: readonly AbsentPartition[] = [],
+  self?: ReplicaId,
 ): ExportedGroups {
   const partitionsOf = new Map(
     [...layouts, ...records.map(({ config }) => config)].map((each) => [each.name, each.partitions]),
@@ -38,7 +39,7 @@ export function exportedGroups(
     if (parent !== undefined) parents.set(parent, [...(parents.get(parent) ?? []), child]);
   }
   const current = new Set<GroupId>();
-  const leftOut: { keyspace: string; text: string }[] = [];
+  const leftOut: ExportedGroups['leftOut'][number][] = [];
   for (const [keyspace, stored] of byKeyspace) {
     const record = records.find(({ config }) => config.name === keyspace);
     const names = new Set<string>(record === undefined ? [] : groupsOfRecord(record));
@@ -57,12 +58,18 @@ export function exportedGroups(
     for (const group of stored) {
       if (kept.includes(group)) current.add(group);
       else if (!named.includes(group) && !parents.has(group))
-        leftOut.push({ keyspace, text: `${group}, which is left over from a split or a drop` });
+        leftOut.push({ keyspace, text: `${group}, which is left over from a split or a drop`, isObsolete: true });
     }
     const held = new Set(kept.map((group) => parseGroupId(group).partition));
     for (const { parent, partition } of children) if (parent !== undefined) held.add(partition);
     const partitions = partitionsOf.get(keyspace) ?? 0;
-    const missing = Array.from({ length: partitions }, (_, at) => at).filter((at) => !held.has(at));
+    // A leaderless group stores nothing before its first write.
+    const { engine } = record?.config ?? layouts.find(({ name }) => name === keyspace) ?? {};
+    const isUnwritten = (at: number): boolean =>
+      (engine === 'lww' || engine === 'causal') &&
+      record?.assignment?.[at]?.some((id) => id === self) !== false &&
+      children.every(({ partition }) => partition !== at);
+    const missing = Array.from({ length: partitions }, (_, at) => at).filter((at) => !held.has(at) && !isUnwritten(at));
     if (missing.length === 0) continue;
     const text = `partitions ${missing.join(', ')} of ${keyspace}, of which this replica holds nothing: export the other replicas too`;
     leftOut.push({ keyspace, text });

@@ -1,4 +1,5 @@
 import { Buffer } from 'node:buffer';
+import type { PartHead } from '../../backup/documents.js';
 import { KvorumError } from '../../base/errors/error.js';
 import type { KeyString } from '../../kv/types.js';
 import { visible } from '../output/visible.js';
@@ -13,8 +14,6 @@ export interface Reason {
   readonly because?: string;
   /** The section and the field under which `-o json` counts the keys. */
   readonly json?: readonly ['others' | 'changed', string] | readonly ['over_limits', SizeCode];
-  /** True if the exit code stays 0, for compatibility with release 0.3. */
-  readonly isTolerated?: boolean;
 }
 
 /** The count of some keys, and the first of their names. */
@@ -44,14 +43,14 @@ export class KeySample {
 
 type Samples = Map<string, { readonly reason: Reason; readonly sample: KeySample }>;
 
-/** The omissions and warnings of an import or export. */
+/** The omissions and warnings of an import, an export or a backup. */
 export class Findings {
   /** The keys that had expired, and so were not sent. */
   expired = 0;
   readonly #leftOutKeys: Samples = new Map();
   readonly #doubtfulKeys: Samples = new Map();
-  /** Whether each omission other than a key is tolerated, by its text. */
-  readonly #omissions = new Map<string, boolean>();
+  /** The omissions other than keys. */
+  readonly #omissions = new Set<string>();
   /** The command line that each warning advises, if any. */
   readonly #warnings = new Map<string, string | undefined>();
   readonly #printed = new Set<string>();
@@ -72,8 +71,14 @@ export class Findings {
     if (!this.#isMuted) note(this.#doubtfulKeys, key, reason);
   }
 
-  omit(text: string, isTolerated = false): void {
-    this.#omissions.set(text, isTolerated);
+  omit(text: string): void {
+    this.#omissions.add(text);
+  }
+
+  /** Lists the writes that a copy of a leaderless partition may lack. */
+  omitUnheard({ keyspace, unheard }: Pick<PartHead, 'keyspace' | 'unheard'>): void {
+    if (unheard !== undefined)
+      this.omit(`any writes to keyspace ${keyspace} that only ${unheard.join(', ')} had, which did not answer`);
   }
 
   warn(text: string, command?: string): void {
@@ -87,7 +92,7 @@ export class Findings {
   }
 
   get #leftOut(): string[] {
-    return [...linesOf(this.#leftOutKeys), ...this.#omissions.keys()];
+    return [...linesOf(this.#leftOutKeys), ...this.#omissions];
   }
 
   get #doubts(): string[] {
@@ -128,7 +133,7 @@ export class Findings {
 
   /** Throws if something was left out. `rest` says what became of everything else. */
   check(rest: string): void {
-    const faults = [...this.#leftOutKeys.values()].filter(({ reason }) => reason.isTolerated !== true);
+    const faults = [...this.#leftOutKeys.values()];
     const tooLarge = faults.flatMap(({ reason: { json }, sample }) =>
       json?.[0] === 'over_limits' ? [[json[1], sample] as const] : [],
     );
@@ -137,8 +142,8 @@ export class Findings {
       const count = tooLarge.reduce((sum, [, sample]) => sum + sample.count, 0);
       throw new KvorumError(code, `${count} keys do not fit the limits of their keyspace; ${rest}`);
     }
-    if (faults.length === 0 && ![...this.#omissions.values()].includes(false)) return;
-    throw new KvorumError('data_left_out', `Not everything fits, as the lines with "left out:" say; ${rest}`);
+    if (faults.length === 0 && this.#omissions.size === 0) return;
+    throw new KvorumError('data_left_out', `Data is missing, as the lines with "left out:" say; ${rest}`);
   }
 }
 

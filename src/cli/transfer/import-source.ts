@@ -34,6 +34,8 @@ export interface Library {
 export interface ImportSource {
   /** The targets of its databases or keyspaces that have keys. */
   readonly targets: readonly Target[];
+  /** The number of its databases, also of those without keys; absent unless each goes to the database of its number. */
+  readonly databases?: number;
   readonly libraries: readonly Library[];
   /** How far the times of two readings may differ; 0 if the source states them. */
   readonly toleranceMs: number;

@@ -23,8 +23,6 @@ interface TargetFacts {
   readonly exists: boolean;
   /** The database of the source; null for JSON lines. */
   readonly database: number | null;
-  /** True if collections that the keyspace cannot hold leave the exit code 0. */
-  readonly toleratesStringsOnly?: boolean;
 }
 
 /** One keyspace as the target of one database. Its `takes…` methods list a key that it refuses. */
@@ -37,7 +35,6 @@ export class Target {
   readonly fieldExpiryRefusal: CollectionRefusal | null;
   readonly #collectionRefusal: CollectionRefusal | null;
   readonly #orderRefusal: CollectionRefusal | null;
-  readonly #isTolerated: boolean;
   readonly #valueBytes: number;
   readonly #findings: Findings;
 
@@ -47,7 +44,6 @@ export class Target {
     this.#orderRefusal = support.refusal(this.view.keyspace, false, true);
     this.#collectionRefusal = support.refusal(this.view.keyspace);
     this.fieldExpiryRefusal = support.refusal(this.view.keyspace, true);
-    this.#isTolerated = facts.toleratesStringsOnly === true && this.view.conflicts !== 'merge';
     this.#valueBytes = limitsOf(this.view).value_bytes;
     this.#findings = findings;
   }
@@ -102,7 +98,6 @@ export class Target {
       subject,
       because,
       json: ['others', type],
-      isTolerated: isKnown && this.#isTolerated,
     });
     return false;
   }
@@ -171,9 +166,9 @@ export class Targets {
   }
 
   /** The keyspace of `--keyspace`, or else the default one. */
-  chosen(database: number | null, toleratesStringsOnly = false): Target {
+  chosen(database: number | null): Target {
     const { exists, view } = this.#chosen ?? { view: this.#default, exists: true };
-    return this.#target({ view, exists, database, toleratesStringsOnly });
+    return this.#target({ view, exists, database });
   }
 
   /** The keyspace of a name, which may be that of an unwritten database; null if there is none. */
@@ -185,6 +180,13 @@ export class Targets {
     return planned === null || typeof planned === 'string'
       ? null
       : this.#target({ view: planned, exists: false, database: null });
+  }
+
+  /** The written databases below `count` that are none of `used`. The source has them too, and without a key. */
+  othersBelow(count: number, used: readonly Target[]): readonly Target[] {
+    return this.#views
+      .filter(({ database = count }) => database < count && !used.some((each) => each.database === database))
+      .map((view) => this.#target({ view, exists: true, database: view.database ?? null }));
   }
 
   /** The keyspace of each database's number. A database without one is listed as left out. */

@@ -57,7 +57,7 @@ export async function jsonSource(file: string, name: string, context: ImportCont
     progress.show(() => `${barText(done)} checking ${name}`);
   }
   if (withLostSiblings > 0) {
-    findings.omit(`the older siblings of ${withLostSiblings} keys, as their keyspace keeps one value`, true);
+    findings.omit(`the older siblings of ${withLostSiblings} keys, as their keyspace keeps one value`);
   }
   return { targets: [...used], libraries: [], toleranceMs: 0, mayRepeatKeys: true, pages };
 }

@@ -7,9 +7,13 @@ import type { BackupOptions } from '../../client/admin.js';
 import type { KvorumClient } from '../../client/client.js';
 import type { KeyspaceView } from '../../client/status.js';
 import type { Cut } from './cut.js';
+import type { Findings } from './findings.js';
 import { namedKeyspaces, partName, readPart } from './parts.js';
 
-type CopyOptions = BackupOptions & { readonly cut?: Cut };
+type CopyOptions = BackupOptions & {
+  readonly cut?: Cut;
+  readonly findings?: Pick<Findings, 'omitUnheard'> | undefined;
+};
 
 /** The keyspace that `--keyspace` names, or the default one. Throws `unknown_keyspace`. */
 export async function chosenKeyspace(client: KvorumClient, name: string | undefined): Promise<KeyspaceView> {
@@ -66,7 +70,7 @@ async function* copyPartition(
   keyspace: string,
   partition: number,
   partitions: number,
-  { cut, ...options }: CopyOptions,
+  { cut, findings, ...options }: CopyOptions,
 ): AsyncGenerator<readonly BackupItem[], Pick<PartHead, 'partitions' | 'revision'>, undefined> {
   const name = partName(keyspace, partition, partitions);
   const frames = cut?.read(keyspace, { name, partitions, options }) ?? readPart(client, name, options);
@@ -78,6 +82,7 @@ async function* copyPartition(
       const head = readDocument<PartHead>(frame, ['partitions', 'revision']);
       if (head.partitions !== partitions) return head;
       ({ revision } = head);
+      findings?.omitUnheard(head);
     }
     return { partitions, revision };
   } catch (error) {

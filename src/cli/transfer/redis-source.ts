@@ -1,4 +1,5 @@
 import { Buffer } from 'node:buffer';
+import { DATABASES } from '../../base/databases.js';
 import { KvorumError } from '../../base/errors/error.js';
 import { HASH_SLOTS } from '../../base/hash-slot.js';
 import { ChunkCutter } from '../../backup/chunks.js';
@@ -62,18 +63,18 @@ type Items = AsyncGenerator<readonly BackupItem[], void, undefined>;
 export async function redisSource(address: RedisAddress, options: RedisSourceOptions): Promise<ImportSource> {
   const { findings, silenceMs, targets } = options;
   const redis = await RedisConnection.open(address, silenceMs);
-  const [sizes, libraries] = await describe(redis, address, options).finally(() => redis.close());
+  const [sizes, libraries, databases] = await describe(redis, address, options).finally(() => redis.close());
   const isSingle = address.database !== null || targets.isChosen;
   const single = address.database ?? 0;
   const all = isSingle
-    ? [targets.chosen(single, true)]
+    ? [targets.chosen(single)]
     : [...(await targets.byNumber(sizes.size > 0 ? [...sizes.keys()] : [0])).values()];
   for (const [database, keys] of isSingle && address.database === null ? sizes : []) {
-    if (database !== 0) findings.omit(`${keys} in database ${database}: add /${database} to the address`, true);
+    if (database !== 0) findings.omit(`${keys} in database ${database}: add /${database} to the address`);
   }
   if (isSingle && libraries.length > 0) {
     const names = libraries.map(({ name }) => name).join(', ');
-    findings.omit(`the function libraries (${names}), which only an import of all databases takes`, true);
+    findings.omit(`the function libraries (${names}), which only an import of all databases takes`);
   }
   const total = all.reduce((sum, { database }) => sum + (sizes.get(database ?? 0) ?? 0), 0);
   async function* pages(wanted?: ReadonlySet<Target>): AsyncGenerator<Page, void, undefined> {
@@ -89,7 +90,16 @@ export async function redisSource(address: RedisAddress, options: RedisSourceOpt
       }
     }
   }
-  return { targets: all, libraries: isSingle ? [] : libraries, toleranceMs: TOLERANCE_MS, mayRepeatKeys: true, pages };
+  const taken = isSingle ? { libraries: [] } : { libraries, databases };
+  return { targets: all, ...taken, toleranceMs: TOLERANCE_MS, mayRepeatKeys: true, pages };
+}
+
+/** The number of databases that a server has; that of a default Redis if the server does not tell. */
+export async function databasesOf(redis: RedisConnection): Promise<number> {
+  const isCluster = (await redis.info()).get('cluster_enabled') === '1';
+  const name = isCluster ? 'cluster-databases' : 'databases';
+  const reply = await redis.ifAllowed((connection) => connection.call('CONFIG', 'GET', name));
+  return (Array.isArray(reply) && Number(reply[1])) || (isCluster ? 1 : DATABASES);
 }
 
 export async function infoOf(address: RedisAddress, silenceMs: number): Promise<Info> {
@@ -107,12 +117,12 @@ function sizesOf(infos: readonly Info[]): Map<number, number> {
   return sizes;
 }
 
-/** Returns the number of keys of each database that has any, and the function libraries. */
+/** Returns the number of keys of each database that has any, the function libraries, and the number of databases. */
 async function describe(
   redis: RedisConnection,
   address: RedisAddress,
   { findings, silenceMs }: RedisSourceOptions,
-): Promise<readonly [ReadonlyMap<number, number>, readonly Library[]]> {
+): Promise<readonly [ReadonlyMap<number, number>, readonly Library[], number]> {
   const info = await redis.info();
   // A node of a Redis Cluster counts only its own keys, and from Valkey 9 on it may lack a database that others have.
   const masters = info.get('cluster_enabled') === '1' ? mastersOf((await redis.slots()) ?? []) : [];
@@ -122,17 +132,23 @@ async function describe(
   // Without INFO, the databases are tried up to the first one that does not exist.
   for (let database = 0; info.size === 0 && address.database === null && database < PROBED_MAX; database++) {
     const selected = database === 0 ? 'OK' : await redis.ifKnown((connection) => connection.select(database));
-    if (selected === 'denied') findings.warn(`${redis.name} denies INFO and SELECT: other databases are not read`);
+    if (selected === 'denied')
+      findings.omit(
+        `any other databases, as ${redis.name} denies INFO and SELECT: add /0 to the address if it has none`,
+      );
     if (selected !== 'OK') break;
     const keys = (await redis.ifAllowed((connection) => connection.dbsize())) ?? 1;
     if (keys > 0) sizes.set(database, keys);
   }
   const reply = await redis.ifKnown((connection) => connection.callBuffer('FUNCTION', 'LIST', 'WITHCODE'));
-  if (reply === 'denied') findings.warn(`${redis.name} denies FUNCTION LIST: function libraries are not read`);
+  if (reply === 'denied' && Number(info.get('number_of_libraries')) > 0)
+    findings.omit(`the function libraries, as ${redis.name} denies FUNCTION LIST`);
+  else if (reply === 'denied') findings.warn(`${redis.name} denies FUNCTION LIST: function libraries are not read`);
   const libraries = (Array.isArray(reply) ? (reply as unknown[][]) : []).map(fieldsOf);
   return [
     sizes,
     libraries.map((each) => ({ name: String(each.get('library_name')), code: each.get('library_code') as Buffer })),
+    await databasesOf(redis),
   ];
 }
 
@@ -277,10 +293,10 @@ class DatabaseReader {
     return elements.every((element) => this.#target.takesElement(name, element));
   }
 
-  /** Lists a key that changed between two commands. It is imported as it was read. */
+  /** Lists a key that changed between two commands. The key is imported as it was read, which may be no state that it has had. */
   #noteChanged(key: Buffer, type: string): void {
     const because = `${this.#target.where} changed while being read, and may lack or repeat elements: stop the clients of Redis and import again`;
-    this.#findings.warnOf(key.toString('latin1'), { subject: `of type ${type}`, because, json: ['changed', type] });
+    this.#findings.leaveOut(key.toString('latin1'), { subject: `of type ${type}`, because, json: ['changed', type] });
   }
 
   /** Selects the collections that the keyspace can hold among keys that are no strings, and lists the others. */

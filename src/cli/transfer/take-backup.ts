@@ -26,8 +26,7 @@ import type { PartFrames } from './queued-parts.js';
 import { RETRY_TIMEOUT_MS, withRetries } from './retries.js';
 import { librariesOf } from './saved-libraries.js';
 
-export const LIST_UNCONFIRMED =
-  'This replica reaches no majority, so a keyspace that was created without it is left out.';
+export const LIST_UNCONFIRMED = 'any keyspace that was created without this replica, which reaches no majority';
 
 export interface TakenBackup {
   readonly head: BackupHead;

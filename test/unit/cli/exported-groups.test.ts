@@ -9,7 +9,10 @@ t.test('a data directory exports its present partitions, and names those that it
   const { current, leftOut } = exportedGroups(
     groups,
     [split as unknown as PlacedRecord],
-    [{ name: 'default', partitions: 1 }],
+    [
+      { name: 'default', partitions: 1 },
+      { name: 'unwritten', engine: 'lww', partitions: 2 },
+    ],
   );
   t.strictSame([...current], ['default/0', 'carts~7x4/0', 'carts~7x4.2/3']);
   t.matchStrict(leftOut, [

@@ -11,6 +11,8 @@ import type { Keyspace, StateCopy } from '../../../replica/router.js';
 import { hasPrivateRecords } from '../../../replica/routing/collection-load.js';
 import { moveActivityOf, PAUSE_MS_MAX, pauseMoves } from '../../resp/across/move-pause.js';
 import { kindsIn, placeOf, streamBackup, type EarlierEnd, type PartPlace } from '../operations/backup-stream.js';
+import { catchUp } from '../operations/catch-up.js';
+import { statusOf } from '../../../replica/routing/keyspace-admin.js';
 import { mediaType } from '../schema/body.js';
 import type { Exchange } from '../exchange.js';
 import { converted, inQuery, integer, needed, queryFlag, queryText, type Field } from '../schema/fields.js';
@@ -105,8 +107,16 @@ type UseCopy = (copy: StateCopy, place: PartPlace) => void;
 /** Takes a snapshot of a keyspace's only group. `use` must close the copy. */
 function withCopy(exchange: Exchange, keyspace: Keyspace, use: UseCopy): void {
   withGroup(exchange, keyspace, (group) => {
-    const place = placeOf(exchange.router, group);
-    exchange.later(group.admin?.copy?.() ?? Promise.reject(new KvorumError('busy')), (copy) => use(copy, place));
+    const { router } = exchange;
+    const place = placeOf(router, group);
+    const take = (unheard: readonly string[]): void =>
+      exchange.later(group.admin?.copy?.() ?? Promise.reject(new KvorumError('busy')), (copy) =>
+        use(copy, { ...place, ...(unheard.length > 0 && { unheard }) }),
+      );
+    const [{ engine }, config] = [statusOf(group), router.configOf(place.keyspace)];
+    if (engine.engine === 'raft' || engine.engine === 'semisync') return take([]);
+    const writes = config !== undefined && 'writes' in config ? config.writes : 'one';
+    exchange.later(catchUp(group, router.self, engine.members, writes), take);
   });
 }
 

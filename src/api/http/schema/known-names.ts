@@ -49,8 +49,13 @@ export class KnownNames {
         query.get(name); // Throws for a repeated or malformed parameter, before the request has any effect.
       } else if (!this.#namesOwnKeyspace(name, value, keyspace) && !asksForNoExpiry(name, value)) {
         refuseNearMiss('parameter', name, known);
-        const place: Place = { kind: 'parameter', known, has: (other) => query.has(other) };
-        if (this.#route.changes) refuseUnmet(name, value, place);
+        const place: Place = {
+          kind: 'parameter',
+          changes: this.#route.changes,
+          known,
+          has: (other) => query.has(other),
+        };
+        if (this.#route.changes || this.#route.perKeyspace) refuseUnmet(name, value, place);
       }
     }
   }
@@ -104,8 +109,13 @@ export class KnownNames {
       this.#refuseMisplaced(name);
       check.compared.set(properties, compared.add(name));
     }
-    const place: Place = { kind: 'member', known, has: (other) => Object.hasOwn(object, other) };
-    if (this.#route.changes) refuseUnmet(name, value, place);
+    const place: Place = {
+      kind: 'member',
+      changes: this.#route.changes,
+      known,
+      has: (other) => Object.hasOwn(object, other),
+    };
+    if (this.#route.changes || this.#route.perKeyspace) refuseUnmet(name, value, place);
   }
 
   /**

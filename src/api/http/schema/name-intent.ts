@@ -3,6 +3,8 @@ import { editDistance } from '../../../config/suggest.js';
 /** The location of an unknown name: the query, or one object of the body. */
 export interface Place {
   readonly kind: 'parameter' | 'member';
+  /** False for a read-only route. */
+  readonly changes: boolean;
   /** The field names that the route reads at this location. */
   readonly known: readonly string[];
   /** Whether the request has the given name at this location. */
@@ -60,7 +62,7 @@ interface Intent {
   readonly names: RegExp;
   /** The field to suggest instead, if the route has it. */
   readonly field?: string;
-  /** Restricts the intent to some locations or values. By default it applies to every route that writes. */
+  /** Restricts the intent to some locations or values. By default it applies to every route of its list. */
   readonly applies?: (place: Place, value: unknown) => boolean;
 }
 
@@ -89,6 +91,37 @@ export function asksForNoExpiry(name: string, value: unknown): boolean {
   return NEVER.has(value) && name.length <= NAME_LENGTH_MAX && EXPIRY.test(fold(name));
 }
 
+const isParameter = ({ kind }: Place): boolean => kind === 'parameter';
+const isListing = beside('limit', 'cursor');
+const isWatch = beside('from', 'after');
+
+/** The intents on routes that only read. An ignored one would answer with other data than the client has asked for. */
+const READ_INTENTS: readonly Intent[] = [
+  // Names for a past state, or for the start of a watch.
+  {
+    names: /^(?:(?:start|from|at|min|max)?(?:mod|create)?rev(?:ision)?|(?:at|start|wait)?index|(?:at)?version)$/,
+    field: 'from',
+  },
+  { names: /^(?:at(?:time|ms)?|asof.*|since|snapshot|history)$/, field: 'from', applies: isOn },
+  // Names for guarantees that this API requests in another way.
+  {
+    names: /^(?:quorum|consistent|linearizable|strong|readquorum|readconcern)$/,
+    field: 'consistency',
+    applies: (place, value) => beside('consistency', 'keys')(place) && !isOff(value),
+  },
+  { names: /^(?:wait|watch)$/, applies: (place, value) => isParameter(place) && !isWatch(place) && isOn(place, value) },
+  // Names for other keys, or another order, than the request would list.
+  {
+    names: /^(?:rangeend|recurs(?:e|ive)|match|pattern|filter|offset|skip)$/,
+    applies: (_place, value) => !isOff(value) && value !== '0',
+  },
+  {
+    names: /^(?:desc(?:ending)?|sort(?:order|target|by)?|order(?:by)?)$/,
+    field: 'reverse',
+    applies: (place, value) => isListing(place) && !/^(?:false|asc|key|none)/i.test(String(value)),
+  },
+];
+
 const INTENTS: readonly Intent[] = [
   // Names for expiry. An item that is sent back as it was read has `expires_at_ms` beside its `revision`.
   { names: EXPIRY, field: 'ttl_ms' },
@@ -100,6 +133,12 @@ const INTENTS: readonly Intent[] = [
   { names: /^(?:[nx]x|createonly|must(?:not)?exist|prevkv)$/, applies: isOn },
   { names: /^(?:overwrite|replace|upsert)$/, applies: (place, value) => writesKeys(place) && isOff(value) },
   { names: /^(?:(?:mod)?rev(?:ision)?|etag)$/, applies: (place) => place.kind === 'parameter' && writesKeys(place) },
+  // A get or a delete of a transaction or a batch is no such item.
+  {
+    names: /^(?:mod)?rev(?:ision)?$/,
+    applies: (place) =>
+      place.kind === 'member' && beside('keys', 'op')(place) && !place.has('value') && !place.has('value_base64'),
+  },
   { names: /^(?:version|(?:mod|create)revision|op|operator|not|negate)$/, applies: beside('exists') },
   // Names for a dry run, which would otherwise be carried out.
   { names: /^(?:dryrun|validateonly|checkonly|preview|simulate)$/, field: 'dry_run', applies: isOn },
@@ -141,7 +180,8 @@ const INTENTS: readonly Intent[] = [
  * suggest, if any.
  */
 export function unmetRequest(name: string, value: unknown, place: Place): { readonly instead: string | null } | null {
-  const intent = intentsOf(name).find(({ applies }) => applies?.(place, value) ?? true);
+  const intents = place.changes ? intentsOf(name) : READ_INTENTS.filter(({ names }) => names.test(fold(name)));
+  const intent = intents.find(({ applies }) => applies?.(place, value) ?? true);
   if (intent === undefined) return null;
   return { instead: place.known.find((field) => field === intent.field) ?? null };
 }

@@ -33,7 +33,7 @@ import {
 import { changeLibraries, functionRunner } from './libraries.js';
 import { MasterLink } from './master-link.js';
 import { MasterWatch } from './master-watch.js';
-import { checkCluster, checkSnapshots, checkTarget, warnOfHabits } from './obstacles.js';
+import { checkCluster, checkEmptyOnes, checkSnapshots, checkTarget, warnOfHabits } from './obstacles.js';
 import { Relays } from './relay.js';
 import { afterSync, hasWritten, snapshotPauseMs } from './source-rules.js';
 import { ask, askOnce, checkPatience, checkSuspension, infoOf, isMigrating, settledSlots, slotsOf } from './source.js';
@@ -264,13 +264,13 @@ class Attempt implements Disposable {
     }
     const used = sources.flatMap(({ targets }) => targets);
     for (const target of used) await checkTarget(target, this.#cluster, this.#context);
+    await checkEmptyOnes(this.#address, used, this.#cluster, this.#context);
     await checkSnapshots(sources, this.#context);
     await ask(this.#address, this.#context, (redis) => warnOfHabits(redis, used, findings));
     this.#printWarnings();
     await this.#discardCopy(acceptsOtherHistory);
     checkpoint.note({ excluded: this.#context.targets.exclusions.patterns });
     for (const { database } of sources.flatMap(({ targets }) => targets)) await databases.get(database ?? 0, overwrite);
-    await this.#cluster.warnOfOthers(databases.open);
     const restoreItems: RestoringClient['restoreItems'] = async (keyspace, items, options) => {
       await checkpoint.checkLease();
       return await client.restoreItems(keyspace, items, { ...options, importing: true });

@@ -4,14 +4,14 @@ import { CALLS } from '../../../commands/table.js';
 import { checkHashSlots, isImporting, keyspaceInUse } from '../../../importer/databases.js';
 import { PRIVATE_RECORDS_LEVEL } from '../../../kv/feature-level.js';
 import { BoundTally } from '../bound-tally.js';
-import { CollectionSupport } from '../collection-support.js';
+import { CollectionSupport, hasLeader } from '../collection-support.js';
 import type { Findings } from '../findings.js';
 import type { ImportSource } from '../import-source.js';
 import type { Target } from '../import-targets.js';
 import { countLoadable } from '../preflight.js';
 import { barText } from '../progress.js';
 import { redisCliLine } from '../redis-login.js';
-import { mastersOf } from '../redis-source.js';
+import { databasesOf, mastersOf } from '../redis-source.js';
 import type { Info, RedisAddress, RedisConnection } from '../redis.js';
 import { backlogAdviceOf, numberIn } from '../source-memory.js';
 import type { FollowContext } from './context.js';
@@ -50,6 +50,27 @@ export async function checkTarget(target: Target, cluster: HttpTarget, { overwri
   await checkHashSlots(keyspace);
   if (overwrite || !target.exists || (await isImporting(cluster, keyspace))) return;
   for await (const { length } of keyspace.keys()) if (length > 0) throw keyspaceInUse(keyspace.name, true);
+}
+
+/**
+ * Throws if a database that is empty at the source has keys in the cluster, such as the jobs of a rehearsal. `--overwrite` does not
+ * delete them, since they may be another application's. The databases of an interrupted import are emptied anyway.
+ */
+export async function checkEmptyOnes(
+  address: RedisAddress,
+  used: readonly Target[],
+  cluster: HttpTarget,
+  { silenceMs, targets }: FollowContext,
+): Promise<void> {
+  for (const { database, view } of targets.othersBelow(await askOnce(address, silenceMs, databasesOf), used)) {
+    const keyspace = cluster.keyspace(view.keyspace);
+    if (hasLeader(view) && (await isImporting(cluster, keyspace))) continue;
+    for await (const keys of keyspace.keys()) {
+      if (keys.every((key) => targets.exclusions.has(key))) continue;
+      const detail = `Database ${database} is empty at the source, but keyspace ${keyspace.name} has keys`;
+      throw new KvorumError('follow_stopped', `${detail}: delete them, or keep them with --exclude`);
+    }
+  }
 }
 
 /** Advises a backlog that fits. Throws if PSYNC would make the server evict keys or refuse writes. */
@@ -127,6 +148,7 @@ export async function obstaclesOf(
   if ((await checkCluster(context).catch(note)) === null) return obstacles;
   using cluster = new HttpTarget(context);
   for (const target of targets) await checkTarget(target, cluster, context).catch(note);
+  await checkEmptyOnes(address, targets, cluster, context).catch(note);
   return obstacles;
 }
 

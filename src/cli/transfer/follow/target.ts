@@ -1,7 +1,6 @@
 /** The importer's view of the cluster (importer/cluster.ts), over HTTP. */
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { DATABASES } from '../../../base/databases.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { KvorumClient } from '../../../client/client.js';
 import { stringOf } from '../../../commands/arguments.js';
@@ -76,19 +75,6 @@ export class HttpTarget implements TargetCluster, Disposable {
     checkLeader(target, database);
     if (isNew) for (const line of targets.planOf(target)) progress.line(line);
     return this.keyspace((await withRetries(RETRY_MS, () => target.open(client))).keyspace);
-  }
-
-  /** Warns of keys, such as the jobs of a rehearsal, in the databases that are empty at the source. */
-  async warnOfOthers(imported: ReadonlyMap<number, unknown>): Promise<void> {
-    const { client, progress } = this.#context;
-    for (const { database = DATABASES, keyspace } of await withRetries(RETRY_MS, () => client.keyspaces())) {
-      if (database >= DATABASES || imported.has(database)) continue;
-      const page = await this.keyspace(keyspace)
-        .client.scanKeys({ limit: 1 })
-        .catch(() => null);
-      if (page !== null && page.items.length > 0)
-        progress.line(`warning: database ${database} is empty at the source, and keyspace ${keyspace} keeps its keys`);
-    }
   }
 
   monotonicMs(): number {

@@ -5,6 +5,7 @@ import { setImmediate as nextTurn } from 'node:timers/promises';
 import { ChunkCutter } from '../../../backup/chunks.js';
 import { ITEMS_BYTES } from '../../../backup/frames.js';
 import type { BackupItem } from '../../../backup/items.js';
+import { DATABASES } from '../../../base/databases.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { ElementTooLong } from '../../../commands/algorithms/rdb.js';
 import { ChunkBuilder, type Element } from '../../../kv/collections/chunk.js';
@@ -53,8 +54,8 @@ export class RedisFiles implements AsyncDisposable {
     if (/\.manifest$/i.test(name) && !text.startsWith('{')) return await this.sourceOfManifest(name);
     const part = /\.\d+\.(base|incr)\.(?:aof|rdb)(?:\.gz)?$/i.exec(name)?.[1];
     if (part !== undefined) {
-      const writes = `the writes ${part === 'base' ? 'before' : 'since'} the last rewrite`;
-      this.#context.findings.warn(`${name} holds only ${writes}: name its directory for all keys`);
+      const writes = `the writes ${part === 'base' ? 'since' : 'before'} the last rewrite`;
+      this.#context.findings.omit(`${writes}, which ${name} does not hold: name its directory for all keys`);
     }
     if (isAof(head)) return await this.#replayed([file]);
     // JSON lines may be in a file named *.rdb. They begin with white space, a brace, a byte order mark or UTF-16.
@@ -110,7 +111,7 @@ export class RedisFiles implements AsyncDisposable {
       const again = new FileReader(file);
       return new Pager(this.#context, targets).pages(readRdb(again, expiries), () => again.offset / again.size);
     };
-    return { targets: [...targets.values()], libraries, toleranceMs: 0, pages };
+    return { targets: [...targets.values()], ...this.#databases, libraries, toleranceMs: 0, pages };
   }
 
   /** Lists bytes behind the checksum, which may be a second file, or commands whose beginning is damaged. */
@@ -134,7 +135,18 @@ export class RedisFiles implements AsyncDisposable {
     const total = [...sizes.values()].reduce((sum, size) => sum + size, 0);
     const pages = (): AsyncIterable<Page> =>
       new Pager(this.#context, targets).pages(replay.keys(), (keys) => keys / total);
-    return { targets: [...targets.values()], libraries, toleranceMs: hasRelativeTimes ? Infinity : 0, pages };
+    return {
+      targets: [...targets.values()],
+      ...this.#databases,
+      libraries,
+      toleranceMs: hasRelativeTimes ? Infinity : 0,
+      pages,
+    };
+  }
+
+  /** A file does not say how many databases its server had. */
+  get #databases(): Pick<ImportSource, 'databases'> {
+    return this.#context.targets.isChosen ? {} : { databases: DATABASES };
   }
 
   async #targetsOf(databases: readonly number[], name: string): Promise<ReadonlyMap<number, Target>> {

@@ -2,7 +2,7 @@ import { DATABASES } from '../../../base/databases.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { KvorumClient } from '../../../client/client.js';
 import { openCut } from '../cut.js';
-import { Findings } from '../findings.js';
+import type { Findings } from '../findings.js';
 import { isImporterItem, isMarkerItem } from '../follow/legacy/marks.js';
 import { librariesOf } from '../import-source.js';
 import { copyKeyspace } from '../keyspace-copy.js';
@@ -15,11 +15,12 @@ export async function exportRdb(
   client: KvorumClient,
   format: RdbFormat,
   only: string | undefined,
+  findings: Findings,
   prefix = '',
 ): Promise<void> {
   if (process.stdout.isTTY) throw new KvorumError('usage', 'An RDB file is binary: redirect it, as in > dump.rdb');
   using cut = await openCut(client, only === undefined ? [] : [only]);
-  const [findings, progress, file] = [new Findings(), new Progress(), await OutputFile.open('-')];
+  const [progress, file] = [new Progress(), await OutputFile.open('-')];
   const all = await librariesOf(client);
   const needsCheck = format !== 'rdb-valkey-9' && all.length > 0;
   // Imported lazily: the module loads the Lua runtime.
@@ -35,7 +36,7 @@ export async function exportRdb(
         continue;
       }
       output.select(database);
-      for await (const copied of copyKeyspace(client, view, { cut })) {
+      for await (const copied of copyKeyspace(client, view, { cut, findings })) {
         if (copied.some(isMarkerItem))
           findings.omit(`the true expiries of keyspace ${keyspace}, which an unfinished import --follow holds back`);
         await output.add(copied.filter((item) => item.key.startsWith(prefix) && !isImporterItem(item)));
@@ -53,6 +54,4 @@ export async function exportRdb(
   await output.finish();
   await file.finish();
   if (libraries.length > 0) progress.line(`${libraries.length} function libraries`);
-  findings.print();
-  findings.check('the file holds all else');
 }
