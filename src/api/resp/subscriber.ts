@@ -1,4 +1,4 @@
-import type { Buffer } from 'node:buffer';
+import { Buffer } from 'node:buffer';
 import type { PublishedBody } from '../../replica/streams/pubsub/codec.js';
 import type { Delivery, PubSub, Subscriber } from '../../replica/streams/pubsub/pubsub.js';
 import type { SubscriptionKind } from '../../replica/streams/pubsub/subscriptions.js';
@@ -111,19 +111,18 @@ export class ClientSubscriber implements Subscriber {
   }
 }
 
-/** The encodings of each message, shared by all of its recipients. */
-const ENCODED = new WeakMap<Delivery, Map<RespVersion, Buffer>>();
+/** The size up to which messages are encoded in one shared buffer. A writer of its own would allocate 16 KiB for each. */
+const SMALL_BYTES = 4096;
+const SMALL_WRITER = new ReplyWriter();
 
-function encoded(delivery: Delivery, version: RespVersion): Buffer {
-  let known = ENCODED.get(delivery);
-  if (known === undefined) ENCODED.set(delivery, (known = new Map()));
-  let bytes = known.get(version);
-  if (bytes === undefined) known.set(version, (bytes = encode(delivery, version)));
-  return bytes;
+/** All recipients of a message share its encodings. */
+function encoded(delivery: Delivery, version: RespVersion): Uint8Array {
+  return ((delivery.encodings ??= [])[version] ??= encode(delivery, version));
 }
 
 function encode({ channel, kind, pattern, payload }: Delivery, version: RespVersion): Buffer {
-  const out = new ReplyWriter();
+  const isSmall = channel.length + payload.length <= SMALL_BYTES;
+  const out = isSmall ? SMALL_WRITER : new ReplyWriter();
   out.version = version;
   out.push(pattern === null ? 3 : 4);
   if (pattern !== null) {
@@ -132,5 +131,9 @@ function encode({ channel, kind, pattern, payload }: Delivery, version: RespVers
   } else out.text(kind === 'shard' ? 'smessage' : 'message');
   out.byteString(channel);
   out.bulk(payload);
-  return out.takeCopy();
+  const bytes = out.take();
+  if (!isSmall) return bytes;
+  const copy = Buffer.from(bytes);
+  out.giveBack();
+  return copy;
 }

@@ -18,6 +18,8 @@ export const PUBLISHED_BYTES_MAX = FRAME_BODY_BYTES_MAX - 1024;
 export interface Delivery extends PublishedBody {
   /** The pattern that the client subscribed to; null for a subscription to the channel itself. */
   readonly pattern: string | null;
+  /** A cache for the subscribers: the message as it is sent, by protocol version. */
+  encodings?: (Uint8Array | undefined)[];
 }
 
 export interface Subscriber {
