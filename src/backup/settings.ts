@@ -15,7 +15,7 @@ export interface SavedKeyspace {
 }
 
 export interface SavedAccess extends SavedUsers {
-  /** Identifies the cluster that these users belong to; null if it never had a user. */
+  /** Identifies the cluster that these users belong to; null if it never had a user. Without it, the restore of 0.9 brings back revoked tokens. */
   readonly realm: string | null;
   /** False if the replica could not confirm that it has the latest changes to users. */
   readonly current: boolean;

@@ -15,7 +15,7 @@ export function linkClientOrders(
   if (peerApi === null || forwarding === null) return new ClientOrders({ self, ...timing });
   const peers: ClientOrdersOptions['peers'] = {
     ids: () => members().flatMap(({ id }) => (id === self ? [] : id)),
-    versionOf: (id) => transport.versionOf(id),
+    versions: transport,
     ask: (to, body, timeoutMs) =>
       new Promise((resolve) =>
         peerApi.ask(to, { method: ORDER_METHOD, url: '', headers: {}, body, client: null }, timeoutMs, (outcome) =>

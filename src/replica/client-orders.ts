@@ -61,7 +61,8 @@ export interface ClientOrdersOptions {
   /** The time that a replica has for an order. */
   readonly timeoutMs: number;
   /** Absent without peer links. */
-  readonly peers?: PeerVersions & {
+  readonly peers?: {
+    readonly versions: PeerVersions;
     ids(): readonly ReplicaId[];
     /** Resolves to the body of the response, or to the reason why there is none. */
     ask(to: ReplicaId, body: Uint8Array, timeoutMs: number): Promise<Uint8Array | string>;
@@ -130,10 +131,9 @@ export class ClientOrders {
 
   async #ask(to: ReplicaId, order: ClientOrder): Promise<readonly string[] | string> {
     const { peers, timeoutMs } = this.#options;
-    if (peers === undefined || !peerSupports(peers, to, PEER_CAPABILITY.clientOrders))
-      return peers !== undefined && peerLacks(peers, to, PEER_CAPABILITY.clientOrders)
-        ? 'it runs an older version'
-        : DOWN;
+    if (peers === undefined) return DOWN;
+    if (peerLacks(peers.versions, to, PEER_CAPABILITY.clientOrders)) return 'it runs an older version';
+    if (!peerSupports(peers.versions, to, PEER_CAPABILITY.clientOrders)) return DOWN;
     const answer = await peers.ask(to, Buffer.from(JSON.stringify(order)), 2 * timeoutMs);
     return typeof answer === 'string' ? answer : (parse(answer) as readonly string[]);
   }
