@@ -123,9 +123,9 @@ const READ_INTENTS: readonly Intent[] = [
 ];
 
 const INTENTS: readonly Intent[] = [
-  // Names for expiry. An item that is sent back as it was read has `expires_at_ms` beside its `revision`.
+  // Names for expiry. An item that is sent back has `expires_at_ms` beside its `revision`, and without `ttl_ms` would never expire.
   { names: EXPIRY, field: 'ttl_ms' },
-  { names: /^expiresatms$/, field: 'ttl_ms', applies: ({ has }) => !has('revision') },
+  { names: /^expiresatms$/, field: 'ttl_ms', applies: ({ has }) => !has('revision') || !has('ttl_ms') },
   // Names for conditions. In a body, `revision` and `version` belong to an item that is sent back.
   { names: /^(?:if(?:$|match|no|exist|absent|present|missing|rev|version|value|eq|unmod)|onlyif|unless)/ },
   { names: /^expect(?:ed|s|ing)?(?:$|val|rev|ver|etag|index|mod|create|exist|absent|old|prev|current|base64)/ },
@@ -171,7 +171,10 @@ const INTENTS: readonly Intent[] = [
   synonyms('role', /^(?:grants?|permissions?|admin)$/),
   synonyms('password', /^(?:pass|passwd|pwd)$/),
   { names: /^(?:disabled|readonly)$/, applies: (place, value) => beside('role', 'label')(place) && !isOff(value) },
-  { names: /^(?:denied|deny)$/, applies: (place, value) => beside('role', 'label')(place) && !isOff(value) },
+  {
+    names: /^(?:denied|deny|commands|channels)$/,
+    applies: (place, value) => beside('role', 'label')(place) && !isOff(value),
+  },
   { names: /^(?:roles?|grants?|scopes?|prefix)$/, applies: beside('label') },
 ];
 

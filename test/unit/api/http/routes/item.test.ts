@@ -146,6 +146,13 @@ t.test('a value with a time to live shows when it expires', async (t) => {
   const body = { expected: 'x', value: 'y', ttl_ms: 3_600_000 };
   t.equal((await ask('POST', '/kv/session/cas', { body })).status, 200);
   t.ok(Number((await ask('GET', '/kv/session')).json['expires_at_ms']) > Number(at));
+  const item = (await ask('GET', '/kv/session')).json;
+  t.equal(
+    (await ask('PUT', '/kv/session', { body: item })).status,
+    400,
+    'an item that is sent back would lose its expiry',
+  );
+  t.equal((await ask('PUT', '/kv/session', { body: { ...item, ttl_ms: 60_000 } })).status, 200);
   t.equal((await ask('PUT', '/kv/session', { body: 'z' })).status, 200);
   t.notOk('expires_at_ms' in (await ask('GET', '/kv/session')).json);
 });
