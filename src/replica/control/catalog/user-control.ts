@@ -21,7 +21,7 @@ import {
 } from '../../../access/users.js';
 import type { ReplicaId } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
-import { KvorumError } from '../../../base/errors/error.js';
+import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
 import { ACL_RULES_LEVEL, DENIALS_LEVEL } from '../../../kv/feature-level.js';
 import type { CommandResult, KvReader, Operation } from '../../../kv/types.js';
@@ -160,12 +160,20 @@ export class UserControl implements Control {
   }
 
   async replace(name: string, next: (user: User | null) => User): Promise<void> {
+    let endsPassword = false;
     await this.#change(({ users }) => {
       const user = users.find((each) => each.name === name) ?? null;
       const after = next(user);
       if (users.length === 0) this.#checkFirst(after);
       refuseLockOut([...users.filter((each) => each !== user), after]);
+      endsPassword = user !== null && user.password !== null && user.password.hash !== after.password?.hash;
       return { put: [after] };
+    });
+    if (!endsPassword) return;
+    // Earlier releases keep the connections of the old password open.
+    await this.#options.requireLevel('Closing its connections', ACL_RULES_LEVEL).catch((error: unknown) => {
+      const detail = `The old password logs in no more. ${toKvorumError(error).message}. Send CLIENT KILL USER ${name} to each of those`;
+      throw new KvorumError('outcome_unknown', detail);
     });
   }
 
