@@ -4,7 +4,8 @@ import { runInNewContext } from 'node:vm';
 import { KvorumError } from '../base/errors/error.js';
 import type { Logger } from '../base/logger.js';
 import { performance } from '../base/timers.js';
-import { heapAdvice, oldSpaceBytes, tenuredBytes } from './heap.js';
+import { oldSpaceBytes } from '../base/heap-limit.js';
+import { heapAdvice, tenuredBytes } from './heap.js';
 
 const MIB = 1024 * 1024;
 /** Initial estimate of heap usage: a replica with empty memtables. */

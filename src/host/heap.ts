@@ -1,6 +1,6 @@
-import { totalmem } from 'node:os';
-import { getHeapSpaceStatistics, getHeapStatistics, type HeapSpaceInfo } from 'node:v8';
-import { resourceLimits, type ResourceLimits } from 'node:worker_threads';
+import { getHeapSpaceStatistics, type HeapSpaceInfo } from 'node:v8';
+import type { ResourceLimits } from 'node:worker_threads';
+import { availableBytes, nodeOptions, numberOf, oldSpaceBytes, YOUNG_MIB } from '../base/heap-limit.js';
 
 const MIB = 1024 * 1024;
 /** Share of memory for the heaps of all replicas together; the rest is for values, buffers and the page cache. */
@@ -12,8 +12,6 @@ const HEAP_MIB_MIN = 128;
 /** The memory of a process under writes besides the heaps of its replicas: the main thread, code and buffers. */
 const PROCESS_MIB = 160;
 
-/** The young generation of Node.js 20. With the 192 MiB of Node.js 24, V8 marks a small old space without a break. */
-const YOUNG_MIB = 48;
 /** Twice V8's default young generation, and the old-space limit from which that is a small share of a replica's memory. */
 const LARGE_YOUNG_MIB = 96;
 const LARGE_HEAP_MIB = 1024;
@@ -40,19 +38,13 @@ export function heapSizes(replicas: number, memoryBytes = availableBytes(), opti
   return { firstMiB: sizeOf(FIRST_SHARE), lastMiB: sizeOf(LAST_SHARE) };
 }
 
-/** The options of Node.js. A later one overrides an earlier one. */
-function nodeOptions(): string[] {
-  return [process.env['NODE_OPTIONS'] ?? '', ...process.execArgv];
-}
-
 /** The warning for a process whose replicas may outgrow its memory, with the user's heaps or the smallest ones; else null. */
 export function memoryShortage(
   replicas: number,
   memoryBytes = availableBytes(),
   options = nodeOptions(),
 ): string | null {
-  const given = [...options.join(' ').matchAll(/--max[-_](?:old[-_]space|heap)[-_]size=(\d+)/g)].at(-1)?.[1];
-  const heapMiB = Number(given ?? HEAP_MIB_MIN);
+  const heapMiB = numberOf(options, 'max-(?:old-space|heap)-size') ?? HEAP_MIB_MIN;
   const [neededMiB, limitMiB] = [PROCESS_MIB + replicas * (heapMiB + YOUNG_MIB), Math.floor(memoryBytes / MIB)];
   if (neededMiB <= limitMiB) return null;
   const remedies = [
@@ -70,7 +62,7 @@ export function memoryShortage(
 /**
  * The limits of a thread with `heapMiB` of old space, or null for the user's limit. Each scavenge copies the objects of
  * all requests in flight, so a larger young generation, which is scavenged less often, makes pipelined calls and
- * scripts cheaper.
+ * scripts cheaper. With the 192 MiB of Node.js 24, however, V8 marks a small old space without a break.
  */
 export function threadLimits(heapMiB: number | null): ResourceLimits {
   if (heapMiB === null) return oldSpaceBytes() < LARGE_HEAP_MIB * MIB ? { maxYoungGenerationSizeMb: YOUNG_MIB } : {};
@@ -89,15 +81,6 @@ export function heapAdvice(heapMiB: number): string {
   );
 }
 
-/**
- * The old-space limit of this thread. It is derived from the heap statistics because --max-old-space-size also applies
- * to threads but does not show in `resourceLimits`.
- */
-export function oldSpaceBytes(): number {
-  const youngMiB = resourceLimits.maxYoungGenerationSizeMb ?? YOUNG_MIB;
-  return getHeapStatistics().heap_size_limit - youngMiB * MIB;
-}
-
 /** The heap in use outside the young generation's semi-spaces, which are mostly garbage. */
 export function tenuredBytes(spaces: readonly HeapSpaceInfo[] = getHeapSpaceStatistics()): number {
   return spaces.reduce((sum, { space_name: name, space_used_size: bytes }) => {
@@ -112,10 +95,4 @@ export function tenuredBytes(spaces: readonly HeapSpaceInfo[] = getHeapSpaceStat
 export function expectTransfers(): void {
   const buffer = new ArrayBuffer(1);
   structuredClone(buffer, { transfer: [buffer] });
-}
-
-/** The memory of the machine, or the container's limit if that is lower. */
-function availableBytes(): number {
-  const constrained = process.constrainedMemory();
-  return constrained > 0 ? Math.min(constrained, totalmem()) : totalmem();
 }

@@ -1,5 +1,4 @@
 import { join } from 'node:path';
-import { getHeapStatistics } from 'node:v8';
 import { randomBytes } from 'node:crypto';
 import type { ReplicaId } from '../base/brand.js';
 import { assertDefined } from '../base/assert.js';
@@ -36,7 +35,7 @@ import { embeddedRouter, type EmbeddedRouter } from './embedded-router.js';
 import type { GroupRole, RecoverySummary, ReplicaEndpoints } from './messages.js';
 import { createLinks, type LinksOptions } from './links.js';
 import type { Memtables, FullHeap } from './full-heap.js';
-import { oldSpaceBytes } from './heap.js';
+import { heapLimitBytes, oldSpaceBytes } from '../base/heap-limit.js';
 import { ClockFile } from './clock-file.js';
 import { collectReplicaMetrics } from './collect-metrics.js';
 import { checkpointFilesMax, openFilesLimit } from './open-files.js';
@@ -215,7 +214,7 @@ const CACHE_SHARE = 0.1;
 /** The options of the assembly that come from the process: its heap, its files and its supervisor. */
 function serverOptions(options: NodeOptions, dir: string): Omit<AssemblyOptions, 'links' | 'prng' | 'storage'> {
   const { heap, logger, replica: self, topology } = options;
-  const heapBytes = getHeapStatistics().heap_size_limit;
+  const heapBytes = heapLimitBytes();
   const cacheBytes = Math.min(topology.storage.cacheBytes, Math.floor(heapBytes * CACHE_SHARE));
   return {
     topology: { ...topology, storage: { ...topology.storage, cacheBytes } },

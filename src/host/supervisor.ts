@@ -7,7 +7,8 @@ import type { Logger } from '../base/logger.js';
 import type { Scheduler } from '../base/scheduler.js';
 import type { Topology } from '../config/topology.js';
 import { isMachineCode } from '../storage/machine-failure.js';
-import { heapAdvice, oldSpaceBytes, threadLimits, type HeapSizes } from './heap.js';
+import { oldSpaceBytes } from '../base/heap-limit.js';
+import { heapAdvice, threadLimits, type HeapSizes } from './heap.js';
 import type {
   DatabaseSummary,
   GroupRole,

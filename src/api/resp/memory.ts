@@ -1,11 +1,14 @@
 import { totalmem } from 'node:os';
 import { getHeapStatistics } from 'node:v8';
+import { heapLimitBytes } from '../../base/heap-limit.js';
+
+const LIMIT_BYTES = heapLimitBytes();
 
 /**
  * The heap limit of the replica's thread, which dies when it is reached. The heap holds recent changes, not all keys.
  */
 export function memoryLimitBytes(): number {
-  return getHeapStatistics().heap_size_limit;
+  return LIMIT_BYTES;
 }
 
 /** The heap and the buffers of the replica's thread. */

@@ -1,9 +1,9 @@
 import type { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
-import { getHeapStatistics } from 'node:v8';
 import type { Principal } from '../../../access/principal.js';
 import { networkOf } from '../../../access/quota.js';
 import { KvorumError } from '../../../base/errors/error.js';
+import { heapLimitBytes } from '../../../base/heap-limit.js';
 import { LIMITS } from '../../../base/limits.js';
 import type { TurnBudget } from './turn-budget.js';
 
@@ -20,7 +20,7 @@ const HEAP_SHARE = 0.25;
 
 /** The part of the heap for the objects of requests, which unlike their bodies lie in it. */
 export function requestHeapBytes(): number {
-  return getHeapStatistics().heap_size_limit * HEAP_SHARE;
+  return heapLimitBytes() * HEAP_SHARE;
 }
 
 /** The heap of a head: each character is kept in several decoded forms, and each header is a property. */

@@ -1,6 +1,6 @@
 import { fstatSync, readSync } from 'node:fs';
-import { getHeapStatistics } from 'node:v8';
 import { KvorumError } from '../../../base/errors/error.js';
+import { heapLimitBytes } from '../../../base/heap-limit.js';
 import { LIMITS } from '../../../base/limits.js';
 import { Crc64 } from '../../../commands/algorithms/crc64.js';
 import { RdbReader } from '../../../commands/algorithms/rdb.js';
@@ -9,7 +9,7 @@ import { DecodeError } from '../../../kv/decode-error.js';
 
 const WINDOW_BYTES = 256 * 1024;
 /** The elements of a stream's node, which is decoded whole. Each takes up to 500 bytes of the heap. */
-const PACKED_ELEMENTS_MAX = getHeapStatistics().heap_size_limit / 1000;
+const PACKED_ELEMENTS_MAX = heapLimitBytes() / 1000;
 const CHECKSUM_BYTES = 8;
 /** The opcode that ends an RDB file. */
 const END = 0xff;

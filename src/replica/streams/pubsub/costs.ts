@@ -1,4 +1,4 @@
-import { getHeapStatistics } from 'node:v8';
+import { heapLimitBytes } from '../../../base/heap-limit.js';
 
 /** Limits on the subscriptions of a replica's own clients; those of all its peers together may cost as much again. */
 export interface SubscriptionLimits {
@@ -9,7 +9,7 @@ export interface SubscriptionLimits {
 }
 
 export const SUBSCRIPTION_LIMITS: SubscriptionLimits = {
-  subscriptionBytes: Math.floor(getHeapStatistics().heap_size_limit / 16),
+  subscriptionBytes: Math.floor(heapLimitBytes() / 16),
   patternWeight: 65_536,
 };
 

@@ -1,5 +1,5 @@
-import { getHeapStatistics } from 'node:v8';
 import t from 'tap';
+import { heapLimitBytes } from '../../../../../src/base/heap-limit.js';
 import { COMMANDS } from '../../../../../src/api/resp/commands/registry.js';
 import { VERSION } from '../../../../../src/version.js';
 import { openRespSession, stopWallClock } from '../../../../fixtures/resp-session.js';
@@ -11,7 +11,7 @@ t.test('CONFIG GET answers what tools ask for', async (t) => {
     ['CONFIG GET APPENDONLY', '*2\r\n$10\r\nAPPENDONLY\r\n$3\r\nyes\r\n'],
     ['CONFIG GET databases appendonly data*', '*4\r\n$9\r\ndatabases\r\n$1\r\n2\r\n$10\r\nappendonly\r\n$3\r\nyes\r\n'],
     ['CONFIG GET nothing', '*0\r\n'],
-    ['CONFIG GET maxmemory', new RegExp(`\\$\\d+\\r\\n${getHeapStatistics().heap_size_limit}\\r\\n$`)],
+    ['CONFIG GET maxmemory', new RegExp(`\\$\\d+\\r\\n${heapLimitBytes()}\\r\\n$`)],
     ['CONFIG GET maxclients', '*2\r\n$10\r\nmaxclients\r\n$5\r\n10000\r\n'],
     ['CONFIG GET *of', '*4\r\n$9\r\nreplicaof\r\n$0\r\n\r\n$7\r\nslaveof\r\n$0\r\n\r\n'],
     ['CONFIG HELP', /^\*\d+\r\n\+CONFIG <subcommand> /],
