@@ -1,12 +1,15 @@
 // An archive replays logged commands, so a change to one of them must not alter what an old archive restores.
 
-import { rmSync } from 'node:fs';
+import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import type { Overview } from '../../../src/cli/transfer/archive/overview.js';
 import { run } from '../../cli/program.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
+import { TestCluster } from '../../cluster/test-cluster.js';
 import { unpackArchive } from './archive.js';
+import { contentOf, SETTINGS } from './content.js';
+import type { ArchiveFacts } from './record-archive.js';
 
 t.setTimeout(120_000);
 
@@ -61,4 +64,27 @@ t.test('a missing snapshot is named, and the other keyspaces stay restorable', a
   t.strictSame((shown as Overview).restorable, []);
   t.hasStrict(await run(['export', target, '--at', BEFORE_FLUSH]), { exit: 9, stdout: '' });
   t.equal((await run(['export', target, '--at', BEFORE_FLUSH, '--keyspace', 'likes'])).stdout, `${LIKES.join('\n')}\n`);
+});
+
+t.test('the archive of 0.9 exports and restores what that release did', async (t) => {
+  const folder = testDirectory(t);
+  unpackArchive('archives/35f55927', folder);
+  const target = join(folder, 'target');
+  const { exports, replies } = JSON.parse(readFileSync(join(folder, 'facts.json'), 'utf8')) as ArchiveFacts;
+  const verified = await run(['archive', 'verify', target]);
+  t.equal(verified.exit, 0, verified.stderr);
+  for (const [at, lines] of Object.entries(exports))
+    t.equal((await run(['export', target, '--at', at])).stdout, lines, at);
+  const cluster = await TestCluster.create(join(folder, 'new'), {
+    replicas: 1,
+    hosts: 'this thread',
+    settings: SETTINGS,
+  });
+  t.teardown(() => cluster.close());
+  await cluster.startAll();
+  const restored = await run(['restore', target, '--node', cluster.url('n1')]);
+  t.equal(restored.exit, 0, restored.stderr);
+  // A restore leaves the cluster's Redis settings alone.
+  const isData = (reply: string): boolean => !reply.includes('slowlog-max-len');
+  t.strictSame((await contentOf(cluster)).replies.filter(isData), replies.filter(isData));
 });

@@ -54,7 +54,7 @@ function collections(round: number): Words[] {
       ZADD zset ${round}.5 m${round}; GEOADD places 13.${round} 52.5 p${round}; PFADD hll e${round}; SETBIT bits ${round} 1
       XADD stream ${round + 1}-7 field ${round}; XREADGROUP GROUP workers ann COUNT 1 STREAMS stream >; PEXPIREAT zset ${at}
       MULTI; INCRBY counter 11; LPUSH list front; SMOVE set other 7; HSET large f3 changed${round}; HDEL large f${round}; EXEC
-      FCALL bump 1 counter
+      FCALL bump 1 counter; MULTI; TIME; PUBLISH news queued; INCR counter; EXEC
     `),
     ['EVAL', SCRIPT, '0', `round ${round}`, String(at)],
     [

@@ -370,6 +370,17 @@ const BODY_SAMPLES: readonly Sample[] = [
     ({ time }, bytes) => ({ timeMs: time.timeOf(bytes), leadMs: time.leadOf(bytes) }),
   ),
   sample(
+    'PublishedBody with a position',
+    {
+      kind: 'shard',
+      channel: 'news',
+      payload,
+      position: { group: GROUP, term: 7, index: 2 ** 35, ordinal: 3, timeMs: 2 ** 41, ageMs: 90 },
+    } as const,
+    ({ pubsub }, { position, ...message }) => pubsub.encodePublished(message, position),
+    ({ pubsub }, bytes) => pubsub.decodePublished(bytes),
+  ),
+  sample(
     'KeyPoll',
     { kind: 'keys', log: 'a1', next: 2 ** 35 },
     ({ forwarded }, poll) => forwarded.encodeKeyPoll(poll),
@@ -468,6 +479,13 @@ const STORED_SAMPLES: readonly Sample[] = [
   ...Object.entries({
     'checkpoint metadata with a lag': meta,
     'checkpoint metadata with lock marks': { ...meta, level: 5, unmarkedRevision: 4 },
+    'checkpoint metadata with a script time': {
+      ...meta,
+      level: 8,
+      unmarkedRevision: 4,
+      downtimeMs: 9000,
+      scriptTimeUs: 2 ** 50,
+    },
     'checkpoint metadata with a downtime': { ...meta, level: 7, unmarkedRevision: 4, downtimeMs: 9000 },
   }).map(([name, value]) =>
     sample(

@@ -10,6 +10,7 @@ import type * as Request from '../../../src/replica/groups/execution/request.js'
 import type * as EntryResults from '../../../src/replica/groups/ordered/entry-results.js';
 import type * as Answers from '../../../src/replica/routing/forwarding/answer.js';
 import type * as Forwarded from '../../../src/replica/routing/forwarding/request.js';
+import type * as Pubsub from '../../../src/replica/streams/pubsub/codec.js';
 import type * as StateMachine from '../../../src/state-machine/index.js';
 import type * as Mark from '../../../src/storage/checkpoint/mark.js';
 import type * as NodeFileSystem from '../../../src/storage/node-file-system.js';
@@ -29,6 +30,7 @@ export interface Modules {
   readonly handshake: typeof Handshake;
   readonly machine: typeof StateMachine;
   readonly mark: typeof Mark;
+  readonly pubsub: typeof Pubsub;
   readonly receipt: typeof Receipt;
   readonly records: typeof Records;
   readonly replay: typeof Replay;
@@ -51,6 +53,7 @@ const PATHS: Readonly<Record<keyof Modules, string>> = {
   handshake: 'wire/handshake.js',
   machine: 'state-machine/index.js',
   mark: 'storage/checkpoint/mark.js',
+  pubsub: 'replica/streams/pubsub/codec.js',
   receipt: 'replica/groups/execution/receipt.js',
   records: 'kv/records.js',
   replay: 'storage/wal/replay.js',
