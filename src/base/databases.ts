@@ -22,3 +22,20 @@ export function parseDatabaseName(name: string): { readonly like: string; readon
 export function isKeyspaceOrLike(name: string, other: string): boolean {
   return name === other || parseDatabaseName(name)?.like === other;
 }
+
+/** The number that a keyspace has in a cluster without a system group (replica/control/catalog/kept-numbers.ts). */
+export interface NumberClaim {
+  readonly name: string;
+  readonly database: number;
+  readonly claimedAtMs: number;
+}
+
+/** The claims that a replica keeps and sends. Those of removed keyspaces stay, so the bound is far above the keyspaces of a topology. */
+export const NUMBER_CLAIMS_MAX = 1024;
+
+export function isNumberClaim(value: Partial<Record<keyof NumberClaim, unknown>> | null): value is NumberClaim {
+  const { claimedAtMs, database, name } = value ?? {};
+  const isNumber =
+    typeof database === 'number' && Number.isInteger(database) && database > 0 && database <= DATABASE_MAX;
+  return typeof name === 'string' && isNumber && Number.isSafeInteger(claimedAtMs);
+}

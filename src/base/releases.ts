@@ -220,6 +220,8 @@ export const PEER_CAPABILITY = {
   keyspaceEvents: since(RELEASE_0_10),
   /** Carries out CLIENT KILL and its like for other replicas (replica/client-orders.ts). */
   clientOrders: since(RELEASE_0_10),
+  /** Exchanges database numbers without a system group (`NumberClaims` in peer.proto). */
+  numberClaims: since(RELEASE_0_10),
 } as const;
 
 /** The part of a transport that knows the protocol version of each peer: 0 while the peer is disconnected. */

@@ -1,4 +1,5 @@
 import type { GroupId, LogIndex, ReplicaId, Term } from '../base/brand.js';
+import type { NumberClaim } from '../base/databases.js';
 import type { Entry } from './entry.js';
 import type { LeaderlessMessage } from './leaderless/messages.js';
 import type { CompareRequest, CompareResponse } from './log/comparison.js';
@@ -78,6 +79,14 @@ export interface DiskReport {
   readonly deleteBytes: number;
   readonly isLagging: boolean;
   readonly isCongested: boolean;
+}
+
+/** The database numbers that a replica keeps (`NumberClaims` in peer.proto). Not seen by engines. */
+export interface NumberClaims {
+  readonly type: 'numberClaims';
+  readonly from: ReplicaId;
+  readonly to: ReplicaId;
+  readonly claims: readonly NumberClaim[];
 }
 
 /** The health of a replica, as a question or an answer (`HealthReport` in peer.proto). Not seen by engines. */
@@ -356,6 +365,7 @@ export type EngineMessage =
   | ClockMessage
   | DiskReport
   | HealthReport
+  | NumberClaims
   | ProgressMessage
   | IncarnationsMessage
   | RebuildMessage
@@ -427,6 +437,7 @@ const PROTOCOLS_OF: Readonly<Record<EngineMessage['type'], readonly Protocol[]>>
   readRoundResponse: [],
   diskReport: [],
   healthReport: [],
+  numberClaims: [],
   sizeReport: [],
   sizeQuery: [],
   incarnations: [],

@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import type { AddressEntry } from '../base/addresses.js';
 import { assert, InvariantViolation } from '../base/assert.js';
 import { parseOriginLog, replicaId, type GroupId, type OriginId } from '../base/brand.js';
+import type { NumberClaim } from '../base/databases.js';
 import { systemClock, type Clock } from '../base/clock.js';
 import { isKvorumError, KvorumError } from '../base/errors/error.js';
 import { messageOf } from '../base/errors/is-error.js';
@@ -160,8 +161,13 @@ async function openLocked(options: StorageOptions, fs: FileSystem, lock: Directo
     const mint = options.mintWriterId ?? mintedBy(clock ?? systemClock);
     const { wrapCheckpoint } = options;
     const opened = { fs, dir, file, fsync, mint, log, lock, reserve, failures, checkpoints, wrapCheckpoint };
+    const formerKeyspaces = found?.layouts?.map(({ name }) => name) ?? [];
     const area = new SetAsideArea(fs, dir, clock);
-    return new DiskStorage({ ...opened, area, damage, measure: () => measure(options) }, stores, options);
+    return new DiskStorage(
+      { ...opened, formerKeyspaces, area, damage, measure: () => measure(options) },
+      stores,
+      options,
+    );
   } catch (error) {
     await log.close();
     throw error;
@@ -283,6 +289,7 @@ interface Opened {
   readonly fs: FileSystem;
   readonly dir: string;
   readonly file: IdentityFile;
+  readonly formerKeyspaces: readonly string[];
   readonly fsync: boolean;
   readonly mint: () => string;
   readonly log: SegmentedLog;
@@ -416,6 +423,19 @@ class DiskStorage implements Storage {
   recordPeerHeaps(peerHeapsMiB: Readonly<Record<string, number>>): void {
     assert(!this.#closed, 'a closed storage records nothing');
     this.#record({ ...this.#file, peerHeapsMiB }, 'the heap limits of the peers');
+  }
+
+  get formerKeyspaces(): readonly string[] {
+    return this.#opened.formerKeyspaces;
+  }
+
+  get numberClaims(): readonly NumberClaim[] {
+    return this.#file.numberClaims ?? [];
+  }
+
+  recordNumberClaims(numberClaims: readonly NumberClaim[]): void {
+    assert(!this.#closed, 'a closed storage records nothing');
+    this.#record({ ...this.#file, numberClaims }, 'the database numbers');
   }
 
   get addresses(): readonly AddressEntry[] {

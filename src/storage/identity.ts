@@ -3,6 +3,7 @@ import { crc32 } from 'node:zlib';
 import { isAddressEntry, type AddressEntry } from '../base/addresses.js';
 import { assert } from '../base/assert.js';
 import { replicaId } from '../base/brand.js';
+import { isNumberClaim, type NumberClaim } from '../base/databases.js';
 import { KvorumError } from '../base/errors/error.js';
 import { RELEASE_0_3 } from '../base/releases.js';
 import { VERSION } from '../version.js';
@@ -38,6 +39,8 @@ export interface IdentityFile {
   readonly writing: WritingRecord | null;
   /** Layouts of the topology's keyspaces; absent in files of older versions. */
   readonly layouts?: readonly StoredKeyspace[];
+  /** The database numbers of a cluster without a system group. Malformed ones are left out, since peers state them again. */
+  readonly numberClaims?: readonly NumberClaim[];
   /** The feature level that the data may use; absent means 0. */
   readonly featureLevel?: number;
   /** The heap limit that each peer has last reported; absent if none has. */
@@ -65,7 +68,7 @@ export function readIdentity(fs: FileSystem, dir: string): IdentityFile | null {
   const isNewer = typeof parsed['formatVersion'] === 'number' && parsed['formatVersion'] > RUNS_FORMAT_VERSION;
   const Invalid = isNewer ? KvorumError : DirectoryDamage;
   const { formatVersion, cluster, replica, createdBy, folder = null, formation = null, writing = null } = parsed;
-  const { addresses, featureLevel, history, promiseMs } = parsed;
+  const { addresses, featureLevel, history, numberClaims, promiseMs } = parsed;
   const layouts = readLayouts(parsed['layouts'] ?? []);
   const record = readBootstrap(formation);
   const writer = readWriting(writing);
@@ -103,6 +106,7 @@ export function readIdentity(fs: FileSystem, dir: string): IdentityFile | null {
     ...(typeof featureLevel === 'number' && { featureLevel }),
     ...(typeof promiseMs === 'number' && { promiseMs }),
     ...(Array.isArray(addresses) && { addresses: addresses.filter(isAddressEntry) }),
+    ...(Array.isArray(numberClaims) && { numberClaims: numberClaims.filter(isNumberClaim) }),
     ...readPeerHeaps(parsed['peerHeapsMiB']),
     ...(repair !== undefined && { repair }),
   };

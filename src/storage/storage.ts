@@ -1,5 +1,6 @@
 import type { AddressEntry } from '../base/addresses.js';
 import type { GroupId, LogIndex, OriginId, ReplicaId, Term } from '../base/brand.js';
+import type { NumberClaim } from '../base/databases.js';
 import type { KvorumError } from '../base/errors/error.js';
 import type { Entry } from '../engines/entry.js';
 import type { TermStart } from '../engines/log/term-starts.js';
@@ -373,6 +374,11 @@ export interface Storage {
   readonly peerHeapsMiB: Readonly<Record<string, number>>;
   /** Durably replaces the heap limits of the peers. Throws storage_failed. */
   recordPeerHeaps(heapsMiB: Readonly<Record<string, number>>): void;
+  /** The keyspaces of the topology at the last start, in its order, and then the removed ones that still have data. */
+  readonly formerKeyspaces: readonly string[];
+  readonly numberClaims: readonly NumberClaim[];
+  /** Durably replaces `numberClaims`. Throws storage_failed. */
+  recordNumberClaims(claims: readonly NumberClaim[]): void;
   /** The addresses that the replicas have last stated. */
   readonly addresses: readonly AddressEntry[];
   /** Durably replaces the stated addresses. Throws storage_failed. */

@@ -1,6 +1,7 @@
 import protobuf from 'protobufjs/light.js';
 import { FORMER_ADDRESSES_MAX, STATEMENTS_MAX } from '../base/addresses.js';
 import { isError } from '../base/errors/is-error.js';
+import { NUMBER_CLAIMS_MAX } from '../base/databases.js';
 import { LIMITS } from '../base/limits.js';
 import { ElementCount } from './frame.js';
 import { messageType, type MessageName, type Messages, type MessageType } from './protobuf.js';
@@ -26,6 +27,7 @@ const ELEMENTS_MAX: ElementsMax = {
   'peer.Formation': { replicas: FIRST_REPLICAS_MAX, members: INTRODUCED_MEMBERS_MAX },
   'peer.AddressBook': { statements: STATEMENTS_MAX },
   'peer.AddressStatement': { former: FORMER_ADDRESSES_MAX },
+  'peer.NumberClaims': { claims: NUMBER_CLAIMS_MAX },
   'peer.Tail': { quorums: TAIL_QUORUMS_MAX },
   'peer.CompareRequest': { starts: LIMITS.termStarts },
   'peer.FetchResponse': { entries: LIMITS.appendEntries },

@@ -76,6 +76,7 @@ export function isSupportedIn(version: number, { message }: WireEnvelope): boole
     (message.type === 'compareRequest' || message.type === 'compareResponse')
   )
     return false;
+  if (!versionSupports(version, PEER_CAPABILITY.numberClaims) && message.type === 'numberClaims') return false;
   if (!versionSupports(version, PEER_CAPABILITY.healthReports) && message.type === 'healthReport') return false;
   if (!versionSupports(version, PEER_CAPABILITY.progressReports) && message.type === 'progress') return false;
   if (!versionSupports(version, PEER_CAPABILITY.drains) && message.type === 'drain') return false;

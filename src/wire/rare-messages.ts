@@ -1,4 +1,5 @@
 import { InvariantViolation } from '../base/assert.js';
+import { isNumberClaim } from '../base/databases.js';
 import type { Entry } from '../engines/entry.js';
 import { isValidMembership } from '../engines/semisync/members.js';
 import { decodeChecked } from './checked.js';
@@ -66,6 +67,9 @@ const CHECKS: { readonly [Name in RareName]?: (fields: NonNullable<EnvelopeField
   scrubLeaves: checkVector,
   scrubItems: checkVector,
   rebuildResponse: checkVector,
+  numberClaims: ({ claims }) => {
+    if (!claims.every(isNumberClaim)) throw new WireError('protocol_violation', 'a database number out of range');
+  },
 };
 
 function checkVector({ vector }: { readonly vector: readonly { readonly origin: string }[] }): void {

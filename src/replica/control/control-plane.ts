@@ -34,6 +34,7 @@ import { Floors } from './metadata/floors.js';
 import { Roster } from './members/roster.js';
 import { DeclaredGroups } from './founding/declared/declared-groups.js';
 import { Leadership } from './leaders/leadership.js';
+import { KeptNumbers, NUMBERS_GROUP } from './catalog/kept-numbers.js';
 import { MemberHeaps } from './members/member-heaps.js';
 import { NoteKeeper } from './founding/note-keeper.js';
 import { Repair } from './repair/repair.js';
@@ -99,6 +100,7 @@ export class ControlPlane {
   readonly accounts: Accounts;
   readonly departure: Departure;
   readonly health: PeerHealth;
+  readonly numbers: KeptNumbers;
   /** Null until `openGroups`, and for a replica that knows only the keyspaces of its topology. */
   system: SystemGroup | null = null;
   /** Null without a system group. */
@@ -161,6 +163,14 @@ export class ControlPlane {
     this.#heaps = new MemberHeaps(options);
     this.accounts = this.#createAccounts();
     this.#sizeReports = this.#createSizeReports();
+    this.numbers = new KeptNumbers({
+      ...options,
+      hasSystemGroup: options.hasSystemGroup === true,
+      clock: loop.clock,
+      peers: () =>
+        this.cluster.ids.filter((id) => id !== self && peerSupports(this.transport, id, PEER_CAPABILITY.numberClaims)),
+      send: (claims) => loop.send(NUMBERS_GROUP, claims),
+    });
   }
 
   #createRepair(options: ReplicaOptions): Repair {
@@ -305,6 +315,7 @@ export class ControlPlane {
       leadership: this.#leadership,
       sizeReports: this.#sizeReports,
       health: this.health,
+      numbers: this.numbers,
       isAvailable: (id) => (id === self || this.transport.isUp(id)) && !this.departure.includes(id),
       isManual: (keyspace) => this.#isManual(keyspace),
       addressRecords: new AddressRecords(self, this.addresses, (peer) => this.transport.isUp(peer)),

@@ -5,6 +5,7 @@ import { isDigestMessage, isRebuildMessage } from '../../engines/messages.js';
 import { SIZES_GROUP, type SizeReports } from '../accounts/size-reports.js';
 import type { AnyMember } from '../groups/any-member.js';
 import { HEALTH_GROUP, type PeerHealth } from '../peer-health.js';
+import { NUMBERS_GROUP, type KeptNumbers } from './catalog/kept-numbers.js';
 import type { AddressChangeGuard } from './members/addresses/change-guard.js';
 import type { AddressRecords } from './members/addresses/records.js';
 import type { ClusterAdmission } from './admission/admission.js';
@@ -19,6 +20,7 @@ import type { ControlTask } from './task-list.js';
 
 export interface TaskParts extends SlowLeaderParts {
   readonly health: PeerHealth;
+  readonly numbers: KeptNumbers;
   readonly admission: ClusterAdmission;
   readonly history: History;
   readonly level: ClusterLevel;
@@ -77,6 +79,16 @@ export function controlTasks(parts: TaskParts): readonly ControlTask[] {
         return true;
       },
       onLinkChanged: (peer) => health.onPeerDown(peer),
+    },
+    {
+      name: 'database numbers',
+      messages: ['numberClaims'],
+      onMessage: (_from, name, message) => {
+        if (name !== NUMBERS_GROUP || message.type !== 'numberClaims') return false;
+        parts.guarded(() => parts.numbers.onClaims(message));
+        return true;
+      },
+      onLinkChanged: (peer, isUp) => isUp && parts.numbers.onPeerUp(peer),
     },
     {
       name: 'address changes',

@@ -88,6 +88,7 @@ export class Replica implements ReplicaView {
   /** The monitor that tells whether the disk keeps up with its peers and with the configured timing. */
   readonly disk: FsyncMonitor;
   readonly health: PeerHealth;
+  readonly numbers: ControlPlane['numbers'];
   onBootstrapped: () => void = () => undefined; // Called before the groups receive any message.
   /** Records how long each append to the log took until it was durable, in milliseconds. */
   onLogSynced: (milliseconds: number) => void = () => undefined;
@@ -154,6 +155,7 @@ export class Replica implements ReplicaView {
     const { logger, storage, topology } = options;
     this.#turns = this.#createTurns(options);
     const health = (this.health = control.health);
+    this.numbers = control.numbers;
     const size = (): number => control.cluster.ids.length;
     this.disk = new FsyncMonitor({ timing: topology.timing, logger, log: storage.log, health, members: size });
     this.#deadlines = new DeadlineDelay(this.#clock, topology);

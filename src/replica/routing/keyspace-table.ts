@@ -176,8 +176,8 @@ export class KeyspaceTable {
     }
     const ofTopology = [...this.#ofTopology.values()].map(({ keyspace }) => keyspace);
     this.all = [...ofTopology, ...[...this.#created.values()].map(({ keyspace }) => keyspace)];
-    const { replica, topology } = this.#options;
-    const numbers = numbersOf(topology.keyspaces, records, replica.system?.claims ?? NO_CLAIMS);
+    const { replica } = this.#options;
+    const numbers = numbersOf(replica.numbers.keyspaces, records, replica.system?.claims ?? NO_CLAIMS);
     const databases: (Keyspace | undefined)[] = [];
     for (const keyspace of this.all) {
       const number = numbers.get(keyspace.name);

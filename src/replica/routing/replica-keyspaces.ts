@@ -119,6 +119,7 @@ export class ReplicaKeyspaces {
         });
       },
     });
+    replica.numbers.onChanged = () => this.table.follow();
     replica.onRepairChanged = () => this.table.followRepair();
     replica.admission.onDuplicated = () => this.table.onDuplicated();
     if (replica.system !== null)

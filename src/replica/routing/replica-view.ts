@@ -17,6 +17,7 @@ import type { FairShare } from '../fair-share.js';
 import type { PeerHealth } from '../peer-health.js';
 import type { HeldRequests } from '../held-requests.js';
 import type { SleepGate } from '../sleep-gate.js';
+import type { KeptNumbers } from '../control/catalog/kept-numbers.js';
 import type { Accounts } from '../accounts/accounts.js';
 import type { ScriptReplica } from '../../commands/script-replica.js';
 
@@ -31,6 +32,7 @@ export interface ReplicaView {
   /** The smallest old-space limit among the members of the cluster; Infinity if none is known. */
   readonly smallestHeapBytes: number;
   readonly accounts: Accounts;
+  readonly numbers: Pick<KeptNumbers, 'keyspaces' | 'onChanged'>;
   readonly health: Pick<PeerHealth, 'slow'>;
   readonly share: FairShare;
   readonly scriptReplica?: ScriptReplica | undefined;

@@ -1,6 +1,7 @@
 import type { AddressEntry } from '../../base/addresses.js';
 import { assert } from '../../base/assert.js';
 import type { GroupId, OriginId } from '../../base/brand.js';
+import type { NumberClaim } from '../../base/databases.js';
 import { systemClock } from '../../base/clock.js';
 import { LostWritesMemory } from '../lost-writes/memory.js';
 import type { CheckpointStore, Storage, StorageIdentity, WritingIdentity } from '../storage.js';
@@ -33,6 +34,8 @@ class MemoryStorage implements Storage {
   promiseMs = 0;
   addresses: readonly AddressEntry[] = [];
   peerHeapsMiB: Readonly<Record<string, number>> = {};
+  readonly formerKeyspaces = [];
+  numberClaims: readonly NumberClaim[] = [];
   readonly #checkpoints = new Map<GroupId, MemoryCheckpoint>();
   readonly #options: MemoryStorageOptions;
   readonly #mint: () => string;
@@ -119,6 +122,10 @@ class MemoryStorage implements Storage {
 
   recordPeerHeaps(heapsMiB: Readonly<Record<string, number>>): void {
     this.peerHeapsMiB = heapsMiB;
+  }
+
+  recordNumberClaims(claims: readonly NumberClaim[]): void {
+    this.numberClaims = claims;
   }
 
   onFailed(): void {

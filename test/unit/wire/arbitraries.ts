@@ -401,6 +401,15 @@ const anyRepair: fc.Arbitrary<EngineMessage> = fc.oneof(
     })
     .map((fields) => ({ type: 'healthReport', ...ROUTE, ...fields }) as const),
   fc
+    .array(
+      fc.record({
+        name: fc.constantFrom('carts', 'likes'),
+        database: fc.integer({ min: 1, max: 9999 }),
+        claimedAtMs: fc.maxSafeNat(),
+      }),
+    )
+    .map((claims) => ({ type: 'numberClaims', ...ROUTE, claims }) as const),
+  fc
     .record({ term, asks: fc.boolean(), matched: fc.array(index) })
     .map((fields) => ({ type: 'progress', ...ROUTE, ...fields }) as const),
   fc.uint8Array().map((hashes) => ({ type: 'keyUses', ...ROUTE, hashes }) as const),

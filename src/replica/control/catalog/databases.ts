@@ -7,6 +7,7 @@ import type { KeyspaceConfig, Topology } from '../../../config/topology.js';
 import type { ClusterLevelView, Keyspace } from '../../router.js';
 import type { DatabaseControl } from '../../system-control.js';
 import { claimsFor, firstFree, numbersOf, type Claims } from './database-numbers.js';
+import type { KeptNumbers } from './kept-numbers.js';
 import { submitTo } from '../metadata/record-store.js';
 import { revisionOfRecord } from '../metadata/records.js';
 import type { SystemGroup } from '../metadata/system-group.js';
@@ -15,7 +16,12 @@ import { withBound } from '../../accounts/alterations.js';
 
 export interface DatabasesOptions {
   readonly topology: Pick<Topology, 'defaultKeyspace' | 'keyspaces'>;
-  readonly replica: { readonly self: ReplicaId; readonly level: ClusterLevelView; readonly accounts: Accounts };
+  readonly replica: {
+    readonly self: ReplicaId;
+    readonly level: ClusterLevelView;
+    readonly accounts: Accounts;
+    readonly numbers: Pick<KeptNumbers, 'keyspaces'>;
+  };
   readonly group: SystemGroup;
   keyspace(name: string): Keyspace | undefined;
   /** Catches up with the cluster metadata by a linearizable read. */
@@ -44,8 +50,8 @@ export class Databases implements DatabaseControl {
   }
 
   #numbers(claims: Claims): ReadonlyMap<string, number> {
-    const { group, topology } = this.#options;
-    return numbersOf(topology.keyspaces, group.records, claims);
+    const { group, replica } = this.#options;
+    return numbersOf(replica.numbers.keyspaces, group.records, claims);
   }
 
   get #needsClaims(): boolean {

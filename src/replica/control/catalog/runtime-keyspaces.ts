@@ -18,7 +18,7 @@ import { scriptCache } from '../../../lua/index.js';
 import type { ClusterLevelView, Keyspace } from '../../router.js';
 import type { SplitProgress, SystemControl } from '../../system-control.js';
 import type { Roster } from '../members/roster.js';
-import { Databases } from './databases.js';
+import { Databases, type DatabasesOptions } from './databases.js';
 import { StoredSettings } from './stored-settings.js';
 import { conflictsChange, withoutConflicts } from './conflicts-change.js';
 import { claim, release } from './database-numbers.js';
@@ -68,6 +68,7 @@ export interface RuntimeKeyspacesOptions {
     readonly level: ClusterLevelView;
     readonly smallestHeapBytes: number;
     readonly accounts: Accounts;
+    readonly numbers: DatabasesOptions['replica']['numbers'];
   };
   readonly group: SystemGroup;
   /** The system group as a keyspace, for reads and writes. */

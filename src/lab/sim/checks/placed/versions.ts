@@ -30,6 +30,7 @@ const MESSAGES_SINCE: Readonly<Partial<Record<EngineMessage['type'], number>>> =
   compareResponse: 13,
   healthReport: 13,
   progress: 13,
+  numberClaims: 15,
 };
 
 /** The highest closing level that release 0.2 applies. Higher ones reopen the groups of a cancelled split. */
