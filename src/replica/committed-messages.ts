@@ -1,5 +1,5 @@
 import type { GroupId } from '../base/brand.js';
-import type { KeyNotice } from '../kv/types.js';
+import type { KeyNotice, KeyString } from '../kv/types.js';
 
 /** The messages of one committed entry, or a piece of its keyspace events. */
 export interface CommittedMessages {
@@ -45,6 +45,8 @@ export interface EventOutlet {
   encode(group: GroupId, events: Iterable<KeyNotice>, ordinal: number, onPiece: (piece: EventPiece) => void): number;
   /** Publishes what a leaderless member has applied: here, and if it `isSender`, at the replicas without the group. */
   onLeaderless(group: GroupId, events: Iterable<KeyNotice>, place: EventPlace | null, isSender: boolean): void;
+  /** Publishes `keymiss` for the keys that a read has not found. `keys` is called only if anybody can hear that. */
+  onMissed(group: GroupId, keys: () => readonly KeyString[]): void;
   /** Reports that a leaderless member has changed without events. */
   onGap(group: GroupId): void;
 }

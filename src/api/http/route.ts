@@ -4,6 +4,7 @@
 // Invariant: a route's own handler runs only after all its fields are valid and the client's rights are checked, so a
 // refused request has no effect.
 
+import { useHashOf } from '../../kv/eviction/use-sketch.js';
 import type { Keyspace, Unwritten } from '../../replica/router.js';
 import { prepareUnwritten } from '../databases.js';
 import { checkEngine, needsCalls, needsOrder, type EngineNeed } from '../leaderless.js';
@@ -179,6 +180,7 @@ export function route<const F extends Fields = Fields>(
         };
         exchange.checkRights();
         exchange.checkPause(needs, () => used().some(({ kind }) => kind !== 'read'));
+        noteUses(exchange, keyspace, used());
       }
       const run = (): void => handle(exchange, values as ValuesOf<F>, keyspace);
       if (keyspace.unwritten === undefined || perKeyspace !== true) return run();
@@ -186,6 +188,12 @@ export function route<const F extends Fields = Fields>(
       runUnwritten(exchange, keyspace, needs === 'write' && adds, run);
     },
   };
+}
+
+/** Resets the idle times (OBJECT IDLETIME) of the keys that a request names. */
+function noteUses({ router }: Exchange, keyspace: Keyspace, used: readonly Used[]): void {
+  for (const { keys = [], keyspace: { name } = keyspace } of used)
+    for (const key of keys) router.accounts.of(name).recency.use(useHashOf(key));
 }
 
 /** The socket timeout of a request that waits for the system group, and for the first leaders of a database. */

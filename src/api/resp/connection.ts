@@ -509,6 +509,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     }
     const isHeavy = isHeavyRead(command);
     const startMs = isHeavy ? this.server.clock.monotonicMs() : 0;
+    if (reply !== undefined) this.server.lookups.countUses(command.keysIn?.(slots.state(token)) ?? []);
     const found = reply === undefined ? command.look(shown, slots.state(token)) : reply;
     this.replies.settle(token, PHASE.found, observer?.onFound ? observer.onFound(found, reader) : found);
     if (isHeavy) this.#onHeavyRead(command, this.server.clock.monotonicMs() - startMs);

@@ -59,6 +59,11 @@ export class Lookups implements KvReader {
     if (this.#lookup !== 'silent') this.#host.onMiss(key, this.#database);
   }
 
+  /** Resets the idle times of keys that another replica has read for the command. */
+  countUses(keys: readonly KeyString[]): void {
+    if (countsUses()) for (const key of keys) this.#account?.recency.use(useHashOf(key));
+  }
+
   /** Counts the lookup of a write that replies with the old value. */
   countPrevious({ oldValueKey }: PendingPlan, { operations, replies }: CommandResult, database: number): void {
     if (oldValueKey === undefined) return;

@@ -1,7 +1,6 @@
 import { KvorumError } from '../../base/errors/error.js';
 import { isMoveKeyOf05 } from '../../base/legacy-move-keys.js';
 import type { Scheduler } from '../../base/scheduler.js';
-import type { KeyEvent } from '../../kv/types.js';
 import type { Keyspace, Router } from '../../replica/router.js';
 import { hasPrivateRecords } from '../../replica/routing/collection-load.js';
 import { groupsOf } from '../../replica/routing/keyspace-admin.js';
@@ -14,8 +13,6 @@ import type { ClientSubscriber } from './subscriber.js';
 
 /** The interval at which a replica checks that it can still hear all partitions. */
 const CHECK_MS = 250;
-
-const MISSED: KeyEvent = { type: 'm', name: 'keymiss' };
 
 interface Host {
   readonly router: Pick<Router, 'featureLevel'>;
@@ -91,8 +88,6 @@ export class Notifications {
 
   /** Publishes `keymiss` for a read by a client of this replica. */
   missed(key: string, database: number): void {
-    const { pubsub } = this.#host;
-    if (pubsub.events.settings === null) return;
-    for (const message of pubsub.events.messagesOf(database, [[MISSED, key]])) pubsub.publish(message);
+    this.#host.pubsub.events.publishMiss(database, key);
   }
 }

@@ -17,11 +17,17 @@ async function idleSeconds(keyspace: string, key: string): Promise<number> {
 
 t.test('OBJECT IDLETIME counts a use at any replica', async (t) => {
   const names = Object.keys(keyspaces);
-  for (const name of names) await cleaner(`SELECT ${name}`, 'SET read v', 'SET written v', 'SET unused v');
+  for (const name of names)
+    await cleaner(`SELECT ${name}`, 'SET read v', 'SET written v', 'SET web v', 'HSET h f v', 'SET unused v');
+  const { partitions } = cluster.node('n2').router.keyspace('placed') ?? {};
+  const holder = partitions?.isHere(partitions.of('h')) === true ? 'n2' : 'another';
   await until('idle keys', async () => (await idleSeconds('placed', 'unused')) >= 2);
   for (const name of names) {
     await user(`SELECT ${name}`, 'GET read', 'SET written w');
-    const used = [await idleSeconds(name, 'read'), await idleSeconds(name, 'written')];
+    await (await fetch(`${cluster.url('n2')}/keyspaces/${name}/kv/web`)).text();
+    await (holder === 'n2' ? cleaner : user)(`SELECT ${name}`, 'HGET h f');
+    const used = [];
+    for (const key of ['read', 'written', 'web', 'h']) used.push(await idleSeconds(name, key));
     const unused = await idleSeconds(name, 'unused');
     t.ok(Math.max(...used) < unused, `${name}: ${used.join(' and ')} s are less than ${unused} s`);
   }

@@ -124,12 +124,15 @@ for (const name of ['raft', 'lww'] as const) {
   });
 }
 
-t.test('a miss at one replica is heard at another', async (t) => {
-  const cluster = await start(t, {}, 'Em');
+t.test('a miss at any replica is heard once', async (t) => {
+  const cluster = await start(t, { topology: { replicas: 4, keyspaces: { default: { replicationFactor: 3 } } } }, 'Em');
   const listener = await subscribe(cluster.node('n2'), '__keyevent@0__:keymiss');
-  await new ScriptClient(cluster.node('n1')).ask('GET nothing');
+  for (const node of cluster.running) await new ScriptClient(node).all(`GET s-${node.id}`, `HGET h-${node.id} f`);
   await cluster.sleep(100);
-  t.strictSame(listener.heard, ['nothing']);
+  t.strictSame(
+    listener.heard.toSorted(),
+    ['h', 's'].flatMap((type) => cluster.ids.map((id) => `${type}-${id}`)),
+  );
 });
 
 t.test('no event is produced while nobody subscribes to one', async (t) => {

@@ -15,7 +15,7 @@ import { asCommand, BatchReader } from '../../../kv/batch-reader.js';
 import { ReportingWriter } from '../../../kv/byte-writer.js';
 import { countCalls } from '../../../kv/command-decoder.js';
 import { DecodeError } from '../../../kv/decode-error.js';
-import type { CallRequest, Command, CommandResult, KvReader, ScriptMessage } from '../../../kv/types.js';
+import type { CallRequest, KeyString, Command, CommandResult, KvReader, ScriptMessage } from '../../../kv/types.js';
 import { FRAME_BODY_BYTES_MAX, GROUP_ID_BYTES_MAX } from '../../../wire/protocol.js';
 import { WireError } from '../../../wire/wire-error.js';
 import { tooManyReads } from '../../groups/common/reads.js';
@@ -70,7 +70,7 @@ export interface ReceiverHost {
   readonly idleSeconds?: IdleSeconds;
   /** Publishes a script's message on this replica, since answers do not carry such messages. */
   publish(message: ScriptMessage): void;
-  readonly backlog?: Pick<Backlog, 'whenDelivered'> | undefined;
+  readonly backlog?: Pick<Backlog, 'events' | 'whenDelivered'> | undefined;
   readonly scriptReplica?: ScriptReplica | undefined;
 }
 
@@ -207,6 +207,7 @@ export class ForwardedRequests {
       const { encoded, reply } = share === undefined ? run() : share.run(kind, run);
       const mayHold = options.holds === true && !(reply instanceof RangeReply) && wakesNobody(reply);
       if (mayHold && this.#hold(keyspace, request, answer, untilMs)) return;
+      if (encoded !== undefined) this.#host.backlog?.events.onMissed(answer.group, () => missedBy(call, reader));
       answer.state(reader, options, encoded);
     } else if (clock.monotonicMs() < untilMs) {
       share.wait(kind, () => this.#read(keyspace, request, answer, untilMs));
@@ -250,6 +251,14 @@ export class ForwardedRequests {
     const readsElements = keysOfCall(call).some((key) => reader.get(key)?.type !== undefined);
     return { reply, encoded: readsElements ? encodeReplies([TOO_LARGE_TO_FORWARD]) : undefined };
   }
+}
+
+/** The keys that a Redis command has not found. The client's replica gets only the reply, so the holder publishes `keymiss`. */
+function missedBy(call: CallRequest, reader: KvReader): readonly KeyString[] {
+  const spec = ALL_CALLS.get(call.name);
+  return spec === undefined || spec.lookup === 'silent'
+    ? []
+    : keysOfCall(call).filter((key) => !withoutUses(() => reader.has(key)));
 }
 
 /** A partition is named like its group, and a whole keyspace has no slash in its name. */

@@ -3,7 +3,7 @@ import { parseGroupId, type GroupId } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
 import { writeMessage } from '../../../kv/batch-notes.js';
 import { ByteWriter } from '../../../kv/byte-writer.js';
-import type { KeyNotice } from '../../../kv/types.js';
+import type { KeyEvent, KeyNotice, KeyString } from '../../../kv/types.js';
 import { parseEventStream, type EventOutlet, type EventPiece, type EventPlace } from '../../committed-messages.js';
 import { BACKLOG_MS, type MessageBacklog } from './backlog.js';
 import type { PublishedBody } from './codec.js';
@@ -12,6 +12,8 @@ import type { Subscriptions } from './subscriptions.js';
 
 /** The size at which a piece ends. One script may cause 400,000 events, each of which repeats its key. */
 const PIECE_BYTES = 64 * 1024;
+
+const MISSED: KeyEvent = { type: 'm', name: 'keymiss' };
 
 /** What the Redis service knows about keyspace events. */
 export interface EventSettings {
@@ -33,6 +35,7 @@ interface Broker {
   readonly backlog: Pick<MessageBacklog, 'announce' | 'deliver'>;
   readonly peers: { readonly withoutEvents: ReadonlySet<unknown> } | null;
   deliver(message: PublishedBody): void;
+  publish(message: PublishedBody): number;
 }
 
 /** Turns the events of this replica's members into messages (DESIGN.md). */
@@ -85,7 +88,7 @@ export class KeyspaceEvents implements EventOutlet {
   }
 
   /** The messages of the events whose classes are enabled. */
-  *messagesOf(database: number, events: Iterable<KeyNotice>): Generator<PublishedBody> {
+  *#messagesOf(database: number, events: Iterable<KeyNotice>): Generator<PublishedBody> {
     const { settings } = this;
     if (settings === null) return;
     const { flags } = settings;
@@ -99,7 +102,7 @@ export class KeyspaceEvents implements EventOutlet {
   encode(group: GroupId, events: Iterable<KeyNotice>, ordinal: number, onPiece: (piece: EventPiece) => void): number {
     const writer = this.#writer;
     let [first, next] = [ordinal, ordinal];
-    for (const each of this.messagesOf(this.#databaseOf(group), events)) {
+    for (const each of this.#messagesOf(this.#databaseOf(group), events)) {
       writeMessage(each, writer);
       next++;
       if (writer.at < PIECE_BYTES) continue;
@@ -115,13 +118,24 @@ export class KeyspaceEvents implements EventOutlet {
     // A member that does not serve is catching up, with writes that the subscribers have heard of from peers.
     const holds = this.#holds(group);
     if (place === null) {
-      if (holds) for (const each of this.messagesOf(this.#databaseOf(group), events)) pubsub.deliver(each);
+      if (holds) for (const each of this.#messagesOf(this.#databaseOf(group), events)) pubsub.deliver(each);
     } else if (holds || isSender) {
       this.encode(group, events, 0, (piece) => {
         if (isSender) pubsub.backlog.announce({ ...place, ...piece });
         else pubsub.backlog.deliver({ ...place, ...piece }, null);
       });
     }
+  }
+
+  onMissed(group: GroupId, keys: () => readonly KeyString[]): void {
+    if (this.settings?.flags.includes(MISSED.type) === true && this.wants(group))
+      for (const key of keys()) this.publishMiss(this.#databaseOf(group), key);
+  }
+
+  /** A read has no position, so its event travels like a plain message. */
+  publishMiss(database: number, key: KeyString): void {
+    if (this.settings !== null)
+      for (const each of this.#messagesOf(database, [[MISSED, key]])) this.#pubsub.publish(each);
   }
 
   onGap(group: GroupId): void {
