@@ -247,7 +247,7 @@ async function listOneSlice(read: SlicedRead, pattern: string): Promise<Answer |
 /** Lists the matching keys. A listing that turns out large is dropped, waits for the semaphore, and starts over. */
 export async function findKeys(read: SlicedRead, pattern: string): Promise<Answer> {
   const answer =
-    (await listOneSlice(read, pattern)) ??
+    (groupsOf(read.keyspace).length > 1 ? await listOneSlice(read, pattern) : null) ??
     (await collectKeys(read, pattern, SMALL_LISTING_BYTES)) ??
     (await read.client.server.largeListings.run(() => collectKeys(read, pattern, KEYS_BYTES_MAX)));
   if (answer === null) throw tooManyKeys(`The keys have more than ${KEYS_BYTES_MAX} bytes`);
