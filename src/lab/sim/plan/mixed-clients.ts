@@ -33,6 +33,7 @@ export const MIXED_CLIENT_KINDS = [
   'registration',
   'announcer',
   'services',
+  'listener',
   ...CALM_CLIENT_KINDS,
 ] as const;
 export type MixedClientKind = (typeof MIXED_CLIENT_KINDS)[number];

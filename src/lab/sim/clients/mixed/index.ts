@@ -27,6 +27,7 @@ import { pipelineClient } from './pipeline.js';
 import { pubSubClient } from './pubsub.js';
 import { consumer, Producer } from './queue.js';
 import { RegistrationClient } from './registration.js';
+import { Listener } from './listener.js';
 import { ServicesClient } from './services.js';
 import { sessionClient } from './session.js';
 import { WatchClient } from './watch.js';
@@ -50,6 +51,7 @@ const CLIENTS: Readonly<Record<MixedClientKind, (parts: ClientParts) => MixedCli
   multi: multiClient,
   pubsub: pubSubClient,
   announcer: (parts) => new Announcer(parts),
+  listener: (parts) => new Listener(parts),
   flush: flushClient,
   databases: (parts) => new DatabasesClient(parts),
   functions: functionsClient,
