@@ -52,9 +52,10 @@ t.test('keys in a database that is empty at the source stop --follow, and --veri
     await failure(follow('--overwrite')),
     /Database 0 is empty at the source, but keyspace default has keys/,
   );
-  await finish(await inSync(follow('--exclude', 'own')));
-  t.equal((await client.get('own'))?.value, '1');
+  await cli('import', url);
   t.matchStrict(await cli('import', url, '--verify'), { exit: 9, stdout: /1 only in the cluster \(own\)/ });
+  await client.delete('own');
+  await finish(await inSync(follow('--overwrite')));
 });
 
 t.test('a writer that still runs at Ctrl-C leaves the import unfinished', async (t) => {

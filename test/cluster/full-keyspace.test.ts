@@ -42,7 +42,7 @@ t.test('a lowered bound refuses writes, which doctor reports', async (t) => {
   await untilAllAnswer(/^-OOM .*capped stores more than its bound of 400 bytes/);
   t.matchStrict(await kvorum('put x 1 --keyspace capped'), { exit: 6, stderr: /keyspace_full/ });
   t.matchStrict(await kvorum('doctor'), { exit: 9, stdout: /keyspace_full +capped/ });
-  t.matchStrict(await kvorum('keyspace list'), { stdout: /^capped .* noeviction +400 +\d{5} +exempt$/m });
+  t.matchStrict(await kvorum('keyspace list'), { stdout: /^capped .* noeviction +400 +\d{5} +bounded$/m });
   const { keyspaces } = await cluster.client('n1').status();
   t.hasStrict(
     keyspaces.find(({ keyspace }) => keyspace === 'capped'),

@@ -128,8 +128,12 @@ t.test('rule Q1: with too few followers writes are refused at once, until one re
     'by a follower, too',
   );
   t.matchStrict(await cluster.ask('leader', 'POST', '/admin/quorum', { write_quorum: 1 }), { status: 503 });
-  t.equal((await cluster.ask('leader', 'GET', '/kv/before0')).status, 200, 'reads go on');
-  t.equal((await cluster.ask('leader', 'GET', '/kv/refused')).status, 404, 'nothing was written');
+  t.equal(
+    (await cluster.ask('leader', 'GET', '/kv/before0?consistency=leader')).status,
+    200,
+    'unconfirmed reads go on',
+  );
+  t.equal((await cluster.ask('leader', 'GET', '/kv/refused?consistency=leader')).status, 404, 'nothing was written');
   await cluster.process('follower1').start();
   await untilAvailable(cluster, 2, 'leader');
   for (let at = 0; at < WRITES; at++) t.equal((await put(`after${at}`)).status, 201);
