@@ -109,7 +109,7 @@ function priceOf(partitions: Partitions): readonly string[] {
       `Lost: the writes to ${namesOf(kept)} that reached only the copies given up, even if acknowledged.`,
     empty.length > 0 && `Lost: all keys of ${namesOf(empty)}. Restore or import them afterwards.`,
     `If the old data of ${givenUp} still exists, save it with \`kvorum export\` before it runs again: it then drops these partitions.`,
-    `Sessions and watches of ${unionOf(partitions, ({ keyspace }) => [keyspace]).join(', ')} start anew, and revisions may be used again.`,
+    `Sessions and watches of ${unionOf(partitions, ({ keyspace }) => [keyspace]).join(', ')} start anew. Fencing tokens go on above all earlier ones.`,
     semisync.length > 0 &&
       `The write quorum of the partitions of ${semisync.join(', ')} becomes 1: raise it with \`kvorum quorum\`.`,
   ].filter((line) => line !== false);

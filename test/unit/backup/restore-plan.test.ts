@@ -180,7 +180,7 @@ t.test('revisions go on above all that were given out', async (t) => {
   t.equal(after(old, 'created later'), floor);
   t.strictSame([after(old, 'k', 0), after(old, 'k', 1e15)], [floor, 1e15 + 900]);
   const ahead = (engine: string) => ({ parts: [{ ...part(0, floor + 7), engine }] }) as unknown as BackupSummary;
-  t.equal(after(ahead('raft')), floor + 7 + 1e9, 'a backup of a cluster whose clocks were ahead');
+  t.equal(after(ahead('raft')), floor + 7 + 2e6, 'a backup of a cluster whose clocks were ahead');
   t.equal(after(ahead('lww')), floor, 'the counter of a leaderless keyspace is no fencing token');
   t.strictSame(savedOptions(backup, 'k'), { engine: 'semisync', partitions: 2, writeQuorum: 2 });
 });

@@ -1,4 +1,5 @@
 import t from 'tap';
+import { revisionFloor } from '../../../src/base/revision-floor.js';
 import { connect, type KvorumClient, type WatchEvent } from '../../../src/client/client.js';
 import { loadTopology } from '../../../src/config/load.js';
 import { createCluster } from '../../../src/host/cluster.js';
@@ -170,6 +171,21 @@ t.test('a keyspace that is created again refuses the positions of its predecesso
   await t.rejects(kv.get('k0'), lost);
   t.equal((await kv.get('k0'))?.value, 'new', 'the session was told, and goes on');
   t.strictSame(await take(next.watch({ prefix: '', after: '2' }), KEYS.length), all('a'), 'a bare id is taken');
+});
+
+t.test('a name that is created again goes on from the revision floor, and a watch passes the jump', async (t) => {
+  const first = await created('jumps');
+  t.equal((await first.put('k0', 'old')).revision, 1, 'a new name begins with small revisions');
+  await admin.dropKeyspace('jumps');
+  const floor = revisionFloor(Date.now() - 60_000, 0);
+  const kv = await created('jumps', { partitions: 32 });
+  const watch = kv.watch({ prefix: '' });
+  await watch.ready;
+  await putAll(kv, 'new');
+  t.strictSame(await take(watch, KEYS.length), all('new'));
+  const { items, revision } = await kv.scan();
+  t.ok(items.every((item) => item.revision > floor));
+  t.ok(Number.isSafeInteger(revision) && revision > floor, 'the sum of the revisions stays exact');
 });
 
 t.test('another cluster refuses positions, although it has reached their revisions', async (t) => {

@@ -45,7 +45,7 @@ export interface KeyspaceRecord {
   readonly stranded?: readonly StrandedCopy[] | undefined;
   /** The recoveries that their survivors have yet to end, at most one per partition. */
   readonly recoveries?: readonly Recovery[] | undefined;
-  /** The revision of the last recovery of a partition. It may have reused revisions, so it began a new history. */
+  /** The revision of the last recovery of a partition. It may have lost writes, so it began a new history. */
   readonly recoveredAt?: Revision;
   /** The running moves, at most one per partition. */
   readonly moves?: readonly PartitionMove[];

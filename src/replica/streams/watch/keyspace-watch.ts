@@ -1,6 +1,7 @@
 import type { Revision } from '../../../base/brand.js';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
+import { totalRevision } from '../../../base/revision-floor.js';
 import type { Scheduler } from '../../../base/scheduler.js';
 import type { Change } from '../../../state-machine/index.js';
 import { asWatched } from '../../../kv/locks.js';
@@ -223,7 +224,7 @@ export class KeyspaceWatch {
   #report(): void {
     if (this.#isBlocked) return;
     this.#updateId();
-    const revision = this.#watches.reduce((sum, { position }) => sum + position, 0);
+    const revision = totalRevision(this.#watches.map(({ position }) => ({ revision: position })));
     this.#sink?.onProgress(this.#id, revision, this.#unsent === null);
     this.#flush();
   }
