@@ -40,7 +40,7 @@ import { recoverLog } from '../../groups/ordered/recover.js';
 import { identityFrom, identityPut, recoveryPut } from '../founding/cluster-identity.js';
 import { reconcile } from '../../groups/raft/recover.js';
 import { floorOfAll, highestFloor } from '../metadata/floors.js';
-import { groupsOfRecord, readRecords, recordOf, startOf, SYSTEM_GROUP } from '../metadata/records.js';
+import { drainedList, groupsOfRecord, readRecords, recordOf, startOf, SYSTEM_GROUP } from '../metadata/records.js';
 import { foldLog } from '../splits/former-parents.js';
 import { cancellation, closing } from '../splits/split.js';
 import type { StoppedDirectory, StoppedGroup } from './directory.js';
@@ -241,7 +241,7 @@ function newIdentity(
   const metadata = assertDefined(metadataIn(stopped), 'the system group is being recovered');
   builder.addCommand({ operations: [recoveryPut(metadata, keyspaces), ...floorOfAll(floor)] });
   builder.addCommand({ operations: [identityPut(identityFrom(folder))] });
-  builder.addCommand({ operations: [INTENTS_DELETE] }); // The survivor stays, even if it was leaving.
+  builder.addCommand({ operations: [INTENTS_DELETE, ...drainedList([])] }); // The survivor stays, even if it was leaving or drained.
   // The parents have all of the survivor's keys, whereas the children may be incomplete, or have the former voters.
   for (const record of readRecords(metadata).filter(({ splitting }) => splitting !== undefined))
     builder.addCommand({ operations: cancellation(record, 'kvorum recover has interrupted it') });
