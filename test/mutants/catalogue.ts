@@ -1,4 +1,5 @@
 import { ADDRESS_MUTANTS } from './catalogue/addresses.js';
+import { FLOOR_MUTANTS } from './catalogue/floors.js';
 import { FOUNDING_MUTANTS } from './catalogue/founding.js';
 import { PRIVATE_STATE_MUTANTS } from './catalogue/private-state.js';
 import { REPAIR_MUTANTS } from './catalogue/repair.js';
@@ -54,6 +55,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...APPLICATION_MUTANTS,
   ...SPLIT_MUTANTS,
   ...MIXED_MUTANTS,
+  ...FLOOR_MUTANTS,
   ...ARCHIVE_MUTANTS,
   ...UPGRADE_MUTANTS,
   ...REDIS_MUTANTS,

@@ -150,6 +150,7 @@ export const LONG_FILES: readonly string[] = [
   'recovery/legacy-lmdb-kill',
   'recovery/migration-crash',
   'sim/calm-plans',
+  'sim/disasters',
   'sim/founding',
   'sim/lasting-faults',
   'sim/order-statistic',

@@ -143,6 +143,13 @@ function mixedRows({ members, mixed }: Statistics): (readonly [string, number])[
     ['collections compared with their model', mixed.collectionsCompared],
     ['function libraries loaded', mixed.librariesLoaded],
     ['functions called', mixed.functionsCalled],
+    ['disasters: forced promotions', mixed.forcedPromotions],
+    ['disasters: partitions recovered', mixed.partitionsRecovered],
+    ['disasters: majorities recovered', mixed.majoritiesRecovered],
+    ['disasters: restores', mixed.restores],
+    ['disasters in a split', mixed.disastersInSplits],
+    ['fencing tokens taken in disasters', mixed.disasterTokens],
+    ['keys that a survivor has kept', mixed.keysSurvived],
   ];
 }
 

@@ -223,9 +223,9 @@ export class SimulatedFileSystem implements FileSystem {
     return this.#names.lies;
   }
 
-  /** Returns an independent copy of the disk, for tests that corrupt it. */
-  clone(): SimulatedFileSystem {
-    const copy = new SimulatedFileSystem();
+  /** Returns an independent copy of the disk, for tests that corrupt it, and for another machine. */
+  clone(options: SimulatedDiskOptions = {}): SimulatedFileSystem {
+    const copy = new SimulatedFileSystem(options);
     copy.#names = this.#names.clone();
     return copy;
   }

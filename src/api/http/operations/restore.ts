@@ -5,8 +5,8 @@ import type { BackupItem, BackupValue } from '../../../backup/items.js';
 import { elementsOf, isWhole, sizeProblemOf } from '../../../kv/collections/chunk.js';
 import type { CommandResult, Condition, KeyString, Operation } from '../../../kv/types.js';
 import { merges } from '../../../replica/capabilities.js';
-import { PAST_UNKNOWN } from '../../../replica/control/metadata/floors.js';
 import { CollectionLoad, collectionsRefusal, loadOutcomeOf } from '../../../replica/routing/collection-load.js';
+import { raiseForRestore } from '../../../replica/routing/restored-revision.js';
 import type { Keyspace, ReadWaiter, WriteOptions, WriteWaiter } from '../../../replica/router.js';
 import { textOfBytes } from '../format/bytes.js';
 import type { Exchange } from '../exchange.js';
@@ -238,19 +238,10 @@ export function raiseRevision(exchange: Exchange, keyspace: Keyspace, revision: 
   }
   exchange.isRepeatable = true;
   if (forwardedToLeader(exchange, keyspace, 'write')) return;
-  const then = (next: () => void): WriteWaiter => ({
-    onPut: next,
-    onResult: next,
+  const done = (): void => exchange.json(200, { keyspace: keyspace.name, revision });
+  raiseForRestore(router, keyspace, revision as Revision, {
+    onPut: done,
+    onResult: done,
     onError: (_token, error) => exchange.run(() => failOrForward(exchange, keyspace, 'write', error)),
   });
-  const done = (): void => exchange.json(200, { keyspace: keyspace.name, revision });
-  const raise = (): void => keyspace.submit({ operations: [], minRevision: revision as Revision }, then(done), 0);
-  // The cluster of the backup may have had further keyspaces, which users will create here again.
-  if (router.system === undefined) raise();
-  else
-    router.system.group.submit(
-      { operations: [PAST_UNKNOWN] },
-      then(() => exchange.run(raise)),
-      0,
-    );
 }

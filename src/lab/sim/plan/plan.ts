@@ -78,7 +78,19 @@ export interface MixedPlan {
   readonly calm?: { readonly ballastBytes: number };
   /** Present if the cluster is archived. */
   readonly archive?: ArchivePlan;
+  /** The disasters that follow from moments of the run, in this order. */
+  readonly disasters?: readonly DisasterPlan[];
   readonly clients: readonly MixedClientPlan[];
+}
+
+/** A forced promotion, `kvorum keyspace recover`, `kvorum recover`, and a restore into a new cluster. */
+export const DISASTER_KINDS = ['promotion', 'partition', 'majority', 'restore'] as const;
+
+export interface DisasterPlan {
+  readonly kind: (typeof DISASTER_KINDS)[number];
+  /** Whether its moment is drawn from the steps of splits, if the run has any. */
+  readonly isInSplit: boolean;
+  readonly seed: number;
 }
 
 /** The archivers of a mixed world. Their tuning, their faults and those of their bucket are drawn from `seed`. */

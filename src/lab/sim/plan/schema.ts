@@ -5,7 +5,7 @@ import { TYPES } from '../checks/merging/updates.js';
 import { FAULT_CLASSES } from './faults.js';
 import { NEMESES } from './nemesis/index.js';
 import { MIXED_CLIENT_KINDS } from './mixed-clients.js';
-import { PLAN_VERSION, SIMULATED_ENGINES, type Plan } from './plan.js';
+import { DISASTER_KINDS, PLAN_VERSION, SIMULATED_ENGINES, type Plan } from './plan.js';
 
 type Schema = Readonly<Record<string, unknown>>;
 
@@ -189,6 +189,10 @@ const MIXED = exact(
     copies: { type: 'integer', minimum: 1, maximum: 7 },
     setupMs: MS,
     archive: exact({ seed: SEED, archivers: { enum: [1, 2] }, keepMs: { ...MS, minimum: 1000 } }),
+    disasters: {
+      type: 'array',
+      items: exact({ kind: { enum: DISASTER_KINDS }, isInSplit: { type: 'boolean' }, seed: SEED }),
+    },
     calm: exact({ ballastBytes: COUNT }),
     releases: { type: 'array', items: RELEASE, maxItems: 9 },
   },

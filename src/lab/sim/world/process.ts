@@ -147,6 +147,10 @@ export class Process implements SimProcess {
     return this.#topology.replicas.map(({ id }) => id);
   }
 
+  get topology(): Topology {
+    return this.#topology;
+  }
+
   inform(ids: readonly ReplicaId[]): void {
     this.#topology = ids.reduce(withLater, this.#topology);
   }

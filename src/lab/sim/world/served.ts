@@ -5,7 +5,7 @@ import { createPrng } from '../../../base/prng.js';
 import type { Scheduler } from '../../../base/scheduler.js';
 import type { Assembly } from '../../../host/assembly.js';
 import type { NodeRouter } from '../../../host/node-router.js';
-import { SYSTEM_GROUP } from '../../../replica/control/metadata/records.js';
+import { SYSTEM_GROUP, type PlacedRecord } from '../../../replica/control/metadata/records.js';
 import { leaderWaitMsOf } from '../../../replica/groups/common/parked.js';
 import type { Replica } from '../../../replica/loop/replica.js';
 import type { Keyspace } from '../../../replica/router.js';
@@ -39,6 +39,8 @@ export interface Served {
   merges(keyspace: string): boolean;
   /** The system group revision that created the keyspace, as known to this replica; null if it has no record. */
   createdAt(name: string): number | null;
+  /** The keyspace records that the replica follows. */
+  readonly records: () => readonly PlacedRecord[];
 }
 
 /** Whether a process answers `/readyz` with 200. */
@@ -112,6 +114,7 @@ export function serve(
     sweeper: new Sweeper(router, { every: () => ignore }, silentLogger),
     keyspace: (name) => router.keyspace(name),
     merges: (keyspace) => replica.merges(keyspace),
+    records: () => replica.system?.records ?? [],
     createdAt: (name) => replica.system?.records.find(({ config }) => config.name === name)?.created ?? null,
   };
 }

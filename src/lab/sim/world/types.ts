@@ -15,6 +15,7 @@ import type { RaftMember } from '../../../replica/groups/raft/member.js';
 import type { SemisyncMember } from '../../../replica/groups/semisync/member.js';
 import type { Keyspace } from '../../../replica/router.js';
 import type { SystemControl } from '../../../replica/system-control.js';
+import type { SimulatedFileSystem } from '../../../storage/memory/simulated-file-system.js';
 import type { RejoinFloor, RepairRecord } from '../../../storage/repair-record.js';
 import type { CheckpointMark, RecoveredGroup } from '../../../storage/storage.js';
 import type { StoredRecord } from '../../../storage/wal/unit-encoder.js';
@@ -143,6 +144,8 @@ export interface SimProcess {
   readonly disk: SimDisk;
   /** The replicas listed in this process's topology file. */
   readonly listed: readonly ReplicaId[];
+  /** The topology of the next start. */
+  readonly topology: Topology;
   /** Adds replicas to the process's topology file, with effect from its next start. */
   inform(ids: readonly ReplicaId[]): void;
   /** Edits the process's topology file, with effect from its next start. */
@@ -214,6 +217,10 @@ export interface SimDisk {
   readonly busySinceMs: number | null;
   /** Copies what is durable now, as a backup of the volume does. */
   keep(): void;
+  /** A copy of the disk as the end of its process would leave it now. */
+  image(): SimulatedFileSystem;
+  /** Replaces the contents by a copy of `image`. */
+  load(image: SimulatedFileSystem): void;
   /** Flips one bit of the WAL while the process is down. Returns false if the log is empty. */
   rot(prng: Prng): boolean;
   /** Damages a random file of a kind, so that a replica can notice it. Returns null if there is no such file. */

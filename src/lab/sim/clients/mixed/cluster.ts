@@ -9,6 +9,7 @@ import { Ledger, type HistoryId } from '../../checks/mixed/ledger.js';
 import { LockCheck } from '../../checks/mixed/lock.js';
 import { LostWrites } from '../../checks/mixed/lost-writes.js';
 import { QueueCheck } from '../../checks/mixed/queue.js';
+import { RecreatedTokensCheck } from '../../checks/mixed/recreated-tokens.js';
 import type { MixedPlan, Plan } from '../../plan/plan.js';
 import type { Statistics } from '../../runner/statistics.js';
 import { exponential } from '../../world/chance.js';
@@ -51,6 +52,7 @@ export class Cluster {
   readonly isOrdered: boolean;
   readonly ledger: Ledger;
   readonly locks = new LockCheck();
+  readonly recreatedTokens = new RecreatedTokensCheck();
   readonly lostWrites: LostWrites;
   /** The job queues, which the first split puts into different partitions. */
   readonly queues = [new QueueCheck('{b}jobs', false), new QueueCheck('{d}jobs', true)];

@@ -66,6 +66,7 @@ export class LockClient implements MixedClient {
     cluster.trace?.(connection.name, `holds the lock with token ${lock.token}`);
     const history = this.#store.histories.get(lock.key) ?? 0;
     cluster.locks.acquired(history, NAME, holder);
+    cluster.recreatedTokens.issued(history, lock.token);
     cluster.statistics.mixed.locksHeld++;
     await work();
     if (lock.lost.aborted) cluster.statistics.mixed.locksLost++;

@@ -15,6 +15,15 @@ export interface MixedStatistics {
   locksLost: number;
   /** The number of holders that have written their own key. */
   locksOverwritten: number;
+  /** The disasters that were survived, those among them whose moment lay in a split, and the tokens taken in them. */
+  forcedPromotions: number;
+  partitionsRecovered: number;
+  majoritiesRecovered: number;
+  restores: number;
+  disastersInSplits: number;
+  disasterTokens: number;
+  /** The keys that a survivor had held, and still had after `kvorum recover`. */
+  keysSurvived: number;
   registrations: number;
   /** The number of losses after which a service has registered again. */
   registrationsLost: number;
@@ -83,6 +92,13 @@ export function createMixedStatistics(): MixedStatistics {
     locksHeld: 0,
     locksLost: 0,
     locksOverwritten: 0,
+    forcedPromotions: 0,
+    partitionsRecovered: 0,
+    majoritiesRecovered: 0,
+    restores: 0,
+    disastersInSplits: 0,
+    disasterTokens: 0,
+    keysSurvived: 0,
     registrations: 0,
     registrationsLost: 0,
     transfers: 0,

@@ -6,6 +6,7 @@ import { withCrashesInCheckpoints } from './checkpoints.js';
 import { withComparison } from './comparison.js';
 import { withDeadReplicas } from './dead-replicas.js';
 import { withDeclaration } from './declaration.js';
+import { withDisasters } from './disasters.js';
 import { drawLeaderlessPlan } from './leaderless.js';
 import { withMemberChanges } from './members.js';
 import { withMerging } from './merging.js';
@@ -44,6 +45,7 @@ export function drawPlan(seed: number, options: DrawOptions = DEFAULT_DRAW): Pla
     withDeclaration,
     withTunnels,
     withArchive,
+    withDisasters,
   ];
   const drawn = withMerging(drawWorld(seed, options), seed, options);
   return additions.reduce<Plan>((plan, add) => add(plan, seed), {

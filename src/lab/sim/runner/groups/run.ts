@@ -18,12 +18,15 @@ import {
   IMPORTED_KEYSPACE,
   SERVICES_KEYSPACE,
 } from '../../plan/mixed-clients.js';
+import { HEALED_DISK, HEALED_LINKS } from '../../plan/healed.js';
 import type { Plan } from '../../plan/plan.js';
 import { forwardTo } from '../../world/forward.js';
 import type { KeyspaceShape } from '../../world/group-names.js';
 import { createWorld } from '../../world/index.js';
 import { MIXED_KEYSPACE, type MixedKeyspace } from '../../world/options.js';
-import { Violation, type Observer, type World } from '../../world/types.js';
+import { Violation, type Observer, type SimProcess, type World } from '../../world/types.js';
+import { surviveDisasters } from '../disasters/disasters.js';
+import { Moments } from '../disasters/moments.js';
 import type { RunOptions } from '../options.js';
 import { healOrdered, SETTLED_WITHIN_MS } from '../ordered.js';
 import { OrderedTriggers } from '../ordered-triggers.js';
@@ -54,6 +57,7 @@ export class GroupsRun implements EngineRun {
   readonly #view: KeyspaceView;
   readonly #stage: GroupsStage;
   readonly #clients: Clients;
+  readonly #moments: Moments | null;
 
   constructor(plan: Plan, options: RunOptions) {
     this.#plan = plan;
@@ -126,10 +130,31 @@ export class GroupsRun implements EngineRun {
     if (losses !== undefined) late.push(new RepairChecks(world), losses.observer);
     const versions = new VersionChecks(() => this.#stage.members().filter(({ id }) => !members.removed.has(id)));
     late.push(members, this.#stage.late, checks.observer, versions, new CopyChecks(), ...this.#clients.observers);
+    this.#moments = this.#createMoments();
+    if (this.#moments !== null) late.push(this.#moments);
     options.onWorld?.(world);
   }
 
+  #createMoments(): Moments | null {
+    const plans = this.#plan.mixed?.disasters;
+    const isWhole = (process: SimProcess): boolean => this.#stage.losses?.isWhole(process) !== false;
+    return plans === undefined ? null : new Moments({ world: this.world, view: this.#view, plans, isWhole });
+  }
+
   async phases(): Promise<void> {
+    await this.#ownPhases();
+    if (this.#moments === null) return;
+    const calm = { ...this.#plan, network: HEALED_LINKS, disk: HEALED_DISK };
+    const { founding: _, ...knobs } = calm.knobs;
+    await surviveDisasters({
+      world: this.world,
+      moments: this.#moments,
+      statistics: this.statistics.mixed,
+      createWorld: (prng) => worldOf({ ...calm, knobs }, keyspaceOf(calm), prng, []),
+    });
+  }
+
+  async #ownPhases(): Promise<void> {
     const { world } = this;
     const [plan, run, stage, view, workload] = [this.#plan, this.#run, this.#stage, this.#view, this.#clients];
     const phase = { plan, world, stage, workload, run, options: this.#options };

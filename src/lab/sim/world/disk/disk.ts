@@ -3,7 +3,11 @@ import type { GroupId } from '../../../../base/brand.js';
 import type { Prng } from '../../../../base/prng.js';
 import { DATA_DIR } from '../../../../storage/data-directory.js';
 import type { SimulatedInode } from '../../../../storage/memory/simulated-file.js';
-import { SimulatedFileSystem, type Fault } from '../../../../storage/memory/simulated-file-system.js';
+import {
+  SimulatedFileSystem,
+  type Fault,
+  type SimulatedDiskOptions,
+} from '../../../../storage/memory/simulated-file-system.js';
 import type { SpaceLeft } from '../../../../storage/disk-limits.js';
 import type { RecoveredGroup } from '../../../../storage/storage.js';
 import { withoutTrailingZeros } from '../../../../storage/wal/recovery.js';
@@ -131,6 +135,16 @@ export class Disk implements SimDisk {
     return true;
   }
 
+  image(): SimulatedFileSystem {
+    return this.fs.clone();
+  }
+
+  load(image: SimulatedFileSystem): void {
+    assert(this.#options.machine.runId === 0, 'a disk is replaced while its machine is down');
+    this.#begin(image.clone(this.#fileSystemOptions));
+    this.#restored = true;
+  }
+
   rot(prng: Prng): boolean {
     assert(this.#options.machine.runId === 0, 'bits rot while the process is down');
     const files = [...this.fs.durable].filter(([path]) => path.startsWith(`${this.#logDir}/segment-`));
@@ -240,14 +254,17 @@ export class Disk implements SimDisk {
   }
 
   #emptyFileSystem(): SimulatedFileSystem {
-    const fs: SimulatedFileSystem = new SimulatedFileSystem({
+    return new SimulatedFileSystem(this.#fileSystemOptions);
+  }
+
+  get #fileSystemOptions(): SimulatedDiskOptions {
+    return {
       hooks: {
         fault: (operation) => this.#faultOf(operation),
         later: (complete) => this.#later(complete),
         onDurable: (path, inode) => this.#onDurable(path, inode),
       },
-    });
-    return fs;
+    };
   }
 
   #faultOf(operation: string): Fault | 'lost' | null {

@@ -3,6 +3,7 @@ import { checkTotal, TransferCount } from '../../../../../../src/lab/sim/checks/
 import { ClockLimits } from '../../../../../../src/lab/sim/checks/mixed/clocks.js';
 import { ExpiryCheck } from '../../../../../../src/lab/sim/checks/mixed/expiry.js';
 import { Ledger, type Shown } from '../../../../../../src/lab/sim/checks/mixed/ledger.js';
+import { RecreatedTokensCheck } from '../../../../../../src/lab/sim/checks/mixed/recreated-tokens.js';
 import { LockCheck } from '../../../../../../src/lab/sim/checks/mixed/lock.js';
 import { LostWrites } from '../../../../../../src/lab/sim/checks/mixed/lost-writes.js';
 import { originId, replicaId, type GroupId } from '../../../../../../src/base/brand.js';
@@ -155,6 +156,17 @@ t.test('a lock has one holder, and fencing tokens rise', async (t) => {
   breaks(t, 'fencing-tokens-rise', () => released.acquired(1, 'a', holder(5)), 'the same token again');
   first.lost.aborted = true;
   t.doesNotThrow(() => lost.acquired(1, 'a', holder(6)), 'the first holder knows that it has lost the lock');
+});
+
+t.test('the tokens of a keyspace that is created again are above those of its predecessor', async (t) => {
+  const after = (history: number, token: number): RecreatedTokensCheck => {
+    const check = new RecreatedTokensCheck();
+    check.issued(history, token);
+    return check;
+  };
+  breaks(t, 'fencing-tokens-rise', () => after(1, 5).issued(2, 5), 'the same token again');
+  breaks(t, 'fencing-tokens-rise', () => after(2, 5).issued(1, 6), 'the predecessor overtakes its successor');
+  t.doesNotThrow(() => after(2, 9).issued(1, 6), 'the predecessor answers late');
 });
 
 t.test('a key lives for its time, and then stays gone', async (t) => {

@@ -1,0 +1,19 @@
+/** Fencing tokens and a survivor's keys through recoveries, a restore, a forced promotion and a drop. */
+import t from 'tap';
+import { runPlan } from '../../src/lab/sim/run.js';
+import * as plans from '../mutants/disaster-plans.js';
+
+for (const [name, plan, counter, count] of [
+  ['recovered split', plans.RECOVERED_SPLIT, 'disastersInSplits', 4],
+  ['missed keyspace', plans.MISSED_KEYSPACE, 'majoritiesRecovered', 3],
+  ['restored', plans.RESTORED, 'restores', 1],
+  ['recovered partition', plans.RECOVERED_PARTITION, 'partitionsRecovered', 1],
+  ['emptied partition', plans.EMPTIED_PARTITION, 'partitionsRecovered', 1],
+  ['promoted', plans.PROMOTED, 'forcedPromotions', 1],
+  ['recreated', plans.RECREATED, 'drops', 1],
+] as const) {
+  t.test(name, async (t) => {
+    const { statistics, violation } = await runPlan(plan);
+    t.strictSame([violation, statistics.mixed[counter]], [null, count]);
+  });
+}
