@@ -40,7 +40,7 @@ export async function* pagesOf(
   onState?: (reader: KvReader, start: KeyString) => void,
 ): AsyncGenerator<ScanPage['items']> {
   const { client, keyspace } = read;
-  for (let start: KeyString | null = range.start; start !== null && !client.closed; await nextTurn()) {
+  for (let start: KeyString | null = range.start; start !== null && !client.closed;) {
     const slice: ScanOptions = { ...range, start, expiredMax: SLICE_KEYS };
     const [level, options] = scopeOf(read);
     const { items, next }: ScanPage = await readOf(
@@ -56,5 +56,6 @@ export async function* pagesOf(
     if (items.length === 0 && next === start) throw tooManyKeys('Another replica holds keys that it does not send');
     yield items;
     start = next;
+    if (start !== null) await nextTurn();
   }
 }
