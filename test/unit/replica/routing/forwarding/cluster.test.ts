@@ -114,8 +114,7 @@ t.test('a replica without partitions', async (t) => {
     t.equal(await ask('INCRBY a 9007199254740993'), ':9007199254740994\r\n');
     t.equal(await ask('APPEND b xyz'), ':3\r\n');
     t.equal(await ask('GETSET b new'), '$3\r\nxyz\r\n');
-    t.matchStrict(await ask('MSET c 1 d 2 e 3'), /^-CROSSSLOT /);
-    for (const key of 'cde') t.equal(await ask(`MSET ${key} 0 ${key} 1`), '+OK\r\n');
+    t.equal(await ask('MSET c 1 d 2 e 3'), '+OK\r\n');
     t.equal(await ask('MGET a nothing b'), '*3\r\n$16\r\n9007199254740994\r\n$-1\r\n$3\r\nnew\r\n');
     t.equal(await ask('DBSIZE'), ':5\r\n');
     t.equal(await ask('KEYS [a-c]'), '*3\r\n$1\r\na\r\n$1\r\nb\r\n$1\r\nc\r\n');
