@@ -6,7 +6,7 @@ import {
 import { exactly } from '../../../../fixtures/patterns.js';
 
 /** A replica whose keyspace `orders` is being split. */
-function splitting() {
+async function splitting() {
   const record = { config: { name: 'orders', partitions: 1 }, created: 1, revision: 2, splitting: { isHeld: false } };
   let looks = 0;
   const reader = Object.assign(new Map(), { scan: () => ({ items: [], next: null }) });
@@ -23,18 +23,21 @@ function splitting() {
     replica: { accounts: {} },
     topology: { keyspaces: [] },
     keyspace: () => ({}),
+    store: { read: (_level: string, waiter: { onReadable(): void }) => waiter.onReadable() },
   } as unknown as RuntimeKeyspacesOptions;
-  return { record, state, split: new RuntimeKeyspaces(options).split('orders') };
+  const split = new RuntimeKeyspaces(options).split('orders');
+  await Promise.resolve(); // The request has caught up, and has looked at the record.
+  return { record, state, split };
 }
 
 t.test('a request for a split ends when its keyspace is dropped and created again between two looks', async (t) => {
-  const { record, split, state } = splitting();
+  const { record, split, state } = await splitting();
   state.records = [{ config: record.config, created: 5, revision: 5 }];
   await t.rejects(split, { code: exactly('unknown_keyspace') });
 });
 
 t.test('it ends when the replica stops', async (t) => {
-  const { split, state } = splitting();
+  const { split, state } = await splitting();
   state.member.closed = true;
   await t.rejects(split, { code: exactly('outcome_unknown') });
 });

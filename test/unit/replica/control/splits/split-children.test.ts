@@ -38,6 +38,7 @@ function holding(t: Test) {
   };
   const group = new SystemGroup({
     declared: { adopted: new Map(), check: () => false, follow: () => 0, isUnrecorded: () => false },
+    floors: { follow: () => undefined },
     regionOf: () => null,
     system,
     self: 'n1',

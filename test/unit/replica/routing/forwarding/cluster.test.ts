@@ -125,16 +125,17 @@ t.test('a replica without partitions', async (t) => {
     for (const reply of ['+OK\r\n', '+OK\r\n', '+OK\r\n', '$1\r\n3\r\n']) t.equal(await connection.reply(), reply);
   });
 
-  await t.test('lists all keys, or refuses KEYS', async (t) => {
+  await t.test('lists all keys, also by KEYS', async (t) => {
     const client = connect({ node: url, keyspace: 'one' });
     const value = 'x'.repeat(500_000);
     for (let at = 0; at < 24; at++) await client.put(`large${at}`, value);
     const redis = Number(assertDefined(far.endpoints.redis, 'n3 serves Redis').split(':').pop());
     const connection = await RawClient.open(redis);
     t.teardown(() => connection.socket.destroy());
-    connection.send('SELECT 1\r\nKEYS *\r\n');
+    connection.send('SELECT 1\r\nKEYS large*\r\n');
     t.equal(await connection.reply(), '+OK\r\n');
-    t.matchStrict(await connection.reply(), /^-.*use SCAN/);
+    const names = Array.from({ length: 24 }, (_, at) => `large${at}`);
+    t.strictSame((await connection.reply()).match(/large\d+/g)?.sort(), names.sort());
     t.equal((await listed(client, 'large')).length, 24);
   });
 
