@@ -45,6 +45,7 @@ const NOTES: Readonly<Record<string, readonly string[]>> = {
   '0.10.0': [
     'Replicas of 0.1 to 0.9 work together with 0.10.',
     'Make a backup first. A replica can go back to 0.9 only until the last one has started with 0.10: then the cluster rises to feature level 9, and 0.9 can neither open its data directories nor connect.',
+    'Defaults change: CLUSTER is refused unless api.redisCluster is set, repair.auto and boundScripts are true, and semisync reads are strong. MSET across partitions is refused. CHANGELOG.md has the step for each.',
   ],
 };
 
