@@ -69,7 +69,11 @@ export function diagnose(
       ? { ...found, survivors: working }
       : null;
   }
-  if (working.length > 0 || 2 * ends.length > holders.length) return null;
+  // The destination of a move may follow, or have a copy, long before it counts in a quorum.
+  const coming =
+    ends.length === 0 ? null : record.moves?.find((move) => move.partition === partition && !move.arrived)?.to;
+  const count = (ids: readonly ReplicaId[]): number => ids.filter((id) => id !== coming).length;
+  if (count(working) > 0 || 2 * count(ends.map(([id]) => id)) > count(holders)) return null;
   const [best] = ends.sort(([, one], [, other]) => Number(isBefore(one, other)) - Number(isBefore(other, one)));
   return { ...found, survivors: best === undefined ? [] : [best[0]] };
 }

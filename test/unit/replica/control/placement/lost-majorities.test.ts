@@ -1,6 +1,6 @@
-/** Which leaderless partitions are reported to the operator, by the state of their holders. */
+/** Which partitions are reported to the operator, by the state of their holders. */
 import t from 'tap';
-import { diagnose } from '../../../../../src/replica/control/placement/lost-majorities.js';
+import { diagnose, stallKey } from '../../../../../src/replica/control/placement/lost-majorities.js';
 
 type Presence = ReturnType<Parameters<typeof diagnose>[2]>;
 
@@ -18,3 +18,14 @@ for (const engine of ['lww', 'causal']) {
     t.hasStrict(diagnosed(engine, {}, 'down', 'empty'), { down: ['n2'], lost: ['n3'], survivors: ['n1'] });
   });
 }
+
+t.test('the destination of a move does not hide that a partition has lost its quorum', async (t) => {
+  const moves = [{ partition: 0, from: 'n1', to: 'n3', number: 1, arrived: false }];
+  const config = { name: 'k', engine: 'semisync', partitions: 1 };
+  const record = { config, created: 1, assignment: [['n1', 'n2']], membership: {}, moves } as never;
+  const stalledAt = (index: number): unknown => ({ [stallKey(record, 0)]: { index, term: 1 } });
+  const of = (presences: Record<string, unknown>) => diagnose(record, 0, (id) => presences[id] as Presence);
+  t.hasStrict(of({ n1: stalledAt(9), n2: 'down', n3: {} }), { down: ['n2'], survivors: ['n1'] });
+  t.hasStrict(of({ n1: stalledAt(9), n2: 'down', n3: stalledAt(4) }), { down: ['n2'], survivors: ['n1'] });
+  t.equal(of({ n1: 'down', n2: 'down', n3: {} }), null, 'a working destination is not emptied');
+});
