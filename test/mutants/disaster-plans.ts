@@ -19,16 +19,7 @@ const CHECKPOINT: Action = ['checkpoint', { target: 'all' }];
 
 /** `kvorum recover` at four steps of a split. */
 export const RECOVERED_SPLIT = world([CHECKPOINT, 'split'], ['majority', 'majority', 'majority', 'majority']);
-/** Most moments precede the keyspace that the `flush` client creates. */
-export const MISSED_KEYSPACE = world([CHECKPOINT, CHECKPOINT], ['majority', 'majority', 'majority'], {
-  clients: (['session', 'flush'] as const).map((kind) => ({
-    kind,
-    seed: 1,
-    fromMs: kind === 'session' ? 0 : 1500,
-    thinkMeanMs: 60,
-  })),
-});
-export const RESTORED = world([CHECKPOINT], ['restore'], { isCreated: true });
+export const RESTORED = world([CHECKPOINT], ['majority', 'restore'], { isCreated: true });
 export const RECOVERED_PARTITION = world([CHECKPOINT], ['partition'], { copies: 3 }, { replicas: 5 });
 export const EMPTIED_PARTITION = world([CHECKPOINT], ['partition']);
 export const PROMOTED = world([CHECKPOINT], ['promotion'], {}, semisyncReading('strong'));

@@ -5,7 +5,6 @@ import * as plans from '../mutants/disaster-plans.js';
 
 for (const [name, plan, counter, count] of [
   ['recovered split', plans.RECOVERED_SPLIT, 'disastersInSplits', 4],
-  ['missed keyspace', plans.MISSED_KEYSPACE, 'majoritiesRecovered', 3],
   ['restored', plans.RESTORED, 'restores', 1],
   ['recovered partition', plans.RECOVERED_PARTITION, 'partitionsRecovered', 1],
   ['emptied partition', plans.EMPTIED_PARTITION, 'partitionsRecovered', 1],

@@ -17,7 +17,7 @@ export const FLOOR_MUTANTS: readonly Mutant[] = [
     name: 'recover-forgets-missed-keyspaces',
     title: 'a keyspace that the survivor has missed begins with small revisions',
     edits: [edit('replica/control/offline/recover', ', ...floorOfAll(floor)', '')],
-    plan: plans.MISSED_KEYSPACE,
+    plan: plans.RECOVERED_SPLIT,
   },
   {
     ...OF_TOKENS,

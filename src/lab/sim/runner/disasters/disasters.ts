@@ -25,6 +25,8 @@ import { tenureIn, type HeldKeys, type Moment, type Moments } from './moments.js
 
 /** The time from the end of one world to the next, by the clock that is furthest ahead. */
 const GAP_MS = 5000;
+/** A keyspace that only disasters create, so that each of them has missed its tokens in the earlier ones. */
+const LATER_KEYSPACE = 'later';
 /** A semisync leader counts a lost follower as available for some seconds. */
 const NOTICE_POLLS = 50;
 const POLL_MS = 200;
@@ -126,7 +128,7 @@ class Disaster {
       for (const process of lost) process.crash('nothing');
       world.network.healAll();
       await this.#recoverPartitions(cluster, lost);
-      for (const each of TAGS) await this.#take(cluster, name, each);
+      for (const each of [tag, ...TAGS]) await this.#take(cluster, name, each);
       this.#count('partitionsRecovered');
       return;
     }
@@ -216,8 +218,8 @@ class Disaster {
   /** Takes locks in the mixed keyspace and two others, whose tokens must be above those of all earlier worlds. */
   async #takeAboveAll(cluster: Aftermath): Promise<void> {
     const { moments, prng } = this.#options;
-    const others = [...moments.highest.keys()].filter((name) => name !== MIXED_KEYSPACE);
-    for (const name of [MIXED_KEYSPACE, ...shuffled(prng, others).slice(0, 2)]) {
+    const others = [...moments.highest.keys()].filter((name) => name !== MIXED_KEYSPACE && name !== LATER_KEYSPACE);
+    for (const name of [MIXED_KEYSPACE, LATER_KEYSPACE, ...shuffled(prng, others).slice(0, 1)]) {
       const least = moments.highest.get(name);
       await cluster.ensure(name);
       for (const tag of TAGS) await this.#take(cluster, name, tag, undefined, least);
