@@ -327,10 +327,12 @@ function isDisabledSince(before: User, after: User): boolean {
   return after.disabled === true && before.disabled !== true;
 }
 
-/** True if the logins by password end: the name was created again, has another password, or was disabled. */
+/**
+ * True if the logins by password end: the name was created again, has another password, or was disabled. The topology's user
+ * (revision 0) lasts only if the cluster stores this replica's own hash, since any other may be that of another password.
+ */
 function endsLogins({ created, user: before }: Known, after: KnownUsers['users'][number]): boolean {
-  // The topology's user (revision 0) stays the same once it is replicated, although each replica has salted its password.
-  const isOther = created !== 0 && (created !== after.created || before.password?.hash !== after.password?.hash);
+  const isOther = (created !== 0 && created !== after.created) || before.password?.hash !== after.password?.hash;
   return isOther || isDisabledSince(before, after);
 }
 

@@ -1,4 +1,5 @@
 import t from 'tap';
+import { AccessControl } from '../../../src/access/access-control.js';
 import { coversRange, rightsIn } from '../../../src/access/grants.js';
 import { checkedPassword, hashPassword, isPassword } from '../../../src/access/secrets.js';
 import { checkedUserName } from '../../../src/access/users.js';
@@ -121,4 +122,15 @@ t.test('replicas know each other by a secret that clients never get', async (t) 
   t.equal(accessWith({ users: USERS, secret: 'other' }, { clock }).byReplica(signature, 'POST /admin/promote'), null);
   nowMs += 600_000;
   t.equal(access.byReplica(signature, 'POST /admin/promote'), null, 'too old');
+});
+
+t.test("the logins of the topology's user end when the cluster turns out to store another password", async (t) => {
+  const first = userWith('admin', { role: 'admin' });
+  const other = await hashPassword('another password');
+  for (const password of [first.password, other]) {
+    const access = new AccessControl({ anonymous: null, first });
+    const principal = await access.byPassword('admin', PASSWORD);
+    access.follow({ users: [{ ...first, password, created: 7 }], tokens: [], secret: null });
+    t.equal(principal?.unlimited, password !== other);
+  }
 });
