@@ -142,8 +142,8 @@ export interface SettingControl {
   readonly stored: ReadonlyMap<string, StoredSetting>;
   /** Calls `listener` when `stored` has changed; returns a function that unsubscribes. */
   listen(listener: () => void): () => void;
-  /** Stores all changes, or none if an `ifRevision` is outdated. Resolves when every connected replica has them. */
-  store(changes: readonly SettingChange[]): Promise<boolean>;
+  /** Stores all changes. Resolves when every connected replica has them. */
+  store(changes: readonly SettingChange[]): Promise<void>;
 }
 
 export interface StoredSetting {
@@ -158,8 +158,6 @@ export interface StoredSetting {
 
 export interface SettingChange extends Omit<StoredSetting, 'revision'> {
   readonly name: string;
-  /** The revision that the stored value must have; null if there must be none. */
-  readonly ifRevision?: Revision | null;
 }
 
 export interface SplitProgress {

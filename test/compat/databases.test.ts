@@ -51,17 +51,13 @@ t.test('an old replica reuses the number of a keyspace that a new one has droppe
   t.hasStrict(await cluster.client('n1').database(64), { keyspace: 'again' });
 });
 
-t.test('CONFIG SET holds at its replica, and everywhere after the upgrade', async (t) => {
-  t.matchStrict(await early('CONFIG SET slowlog-max-len 5', 'CONFIG GET slowlog-max-len', 'CONFIG REWRITE'), [
-    exactly('+OK'),
-    / 5$/,
-    /^-ERR/,
-  ]);
+t.test('CONFIG SET is refused, and holds everywhere after the upgrade', async (t) => {
+  t.matchStrict(await early('CONFIG SET slowlog-max-len 5', 'CONFIG GET slowlog-max-len'), [/^-/, / 128$/]);
   for (const id of ['n2', 'n3']) await upgrade(id);
   const talk = await talkTo(t, cluster, 'n3');
-  const isSet = async (): Promise<true | undefined> =>
-    (await talk('CONFIG GET slowlog-max-len'))[0]?.endsWith(' 5') || undefined;
+  const isSet = async (): Promise<boolean> => (await early('CONFIG SET slowlog-max-len 5'))[0] === '+OK';
   await retryUntil('the value is stored', isSet, { timeoutMs: PATIENCE_MS });
+  t.matchStrict(await talk('CONFIG GET slowlog-max-len'), [/ 5$/]);
 });
 
 t.test('the same connection writes after the upgrade, and the numbers of the release stay', async (t) => {

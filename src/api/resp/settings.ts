@@ -25,15 +25,10 @@ export function shownFlags(flags: string): string {
 
 /** The interface through which CONFIG changes Settings (lasting-settings.ts). */
 export interface SettingChanges {
-  /** Rejects without a majority. Unlike a failed `set`, it leaves no entry that could be committed later. */
-  confirmMajority(): Promise<void> | null;
-  /**
-   * Applies valid values; null is the default. Resolves when every connected replica has them, or storing has failed.
-   * If one of them decides over data, a failure takes all of them back, and rejects.
-   */
+  /** Rejects if the cluster cannot store values, as without a majority. Unlike a failed `set`, it leaves no entry that could be committed later. */
+  confirmStorable(): Promise<void> | null;
+  /** Applies valid values; null is the default. Resolves when every connected replica has them. A failure takes them back, and rejects. */
   set(values: ReadonlyMap<string, string | null>): Promise<void> | null;
-  /** The names of the settings whose values could not be stored so far. */
-  readonly failed: readonly string[];
 }
 
 /** The settings that CONFIG SET changes, as they hold at this replica. */

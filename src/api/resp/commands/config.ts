@@ -11,7 +11,7 @@ import { Settings } from '../settings.js';
 import type { Transaction } from '../transaction.js';
 import type { Answer, RespCommand } from './command.js';
 import { mustWait, runAtOnce, runEverywhere, type OrderPlan } from './orders.js';
-import { decidesData, SETTINGS } from './settings.js';
+import { SETTINGS } from './settings.js';
 import { container, cString, type Subcommand } from './subcommands.js';
 
 /** CONFIG GET returns each setting once, and echoes a literal name in the client's spelling, as Redis does. */
@@ -101,7 +101,7 @@ function apply(client: Client, { names, values }: Change): Promise<void> | null 
   );
 }
 
-/** CONFIG SET in a transaction, or of values that need no majority. Its reply waits for the other replicas. */
+/** CONFIG SET in a transaction, or of values that change nothing. Its reply waits for the other replicas. */
 function set(client: Client, request: Request, out: ReplyWriter): void {
   const change = changeOf(client, request);
   if (typeof change === 'string') return out.error(change);
@@ -125,23 +125,23 @@ function planWithoutSystem(client: Client, { names, values }: Change): OrderPlan
 
 /** The work of a valid CONFIG SET whose reply depends on other replicas; null for any other request of CONFIG. */
 function workOf(client: Client, request: Request): (() => Promise<Answer>) | null {
-  const decision = decisionOf(client, request);
-  if (decision !== null) return () => setByMajority(client, decision);
+  const stored = storedChangeOf(client, request);
+  if (stored !== null) return () => setByMajority(client, stored);
   if (client.server.router.system !== undefined || !request.is(1, 'set')) return null;
   const change = changeOf(client, request);
   const plan = typeof change === 'string' ? null : planWithoutSystem(client, change);
   return plan !== null && mustWait(client, plan) ? () => runEverywhere(client, plan) : null;
 }
 
-/** The change of a valid CONFIG SET that decides over data; null for any other request of CONFIG. */
-function decisionOf(client: Client, request: Request): Change | null {
+/** The change of a valid CONFIG SET that the system group must store; null for any other request of CONFIG. */
+function storedChangeOf(client: Client, request: Request): Change | null {
   if (client.server.router.system === undefined || !request.is(1, 'set')) return null;
   const change = changeOf(client, request);
-  return typeof change !== 'string' && [...change.values.keys()].some(decidesData) ? change : null;
+  return typeof change !== 'string' && change.values.size > 0 ? change : null;
 }
 
 async function setByMajority(client: Client, change: Change): Promise<Answer> {
-  await client.server.lastingSettings.confirmMajority();
+  await client.server.lastingSettings.confirmStorable();
   await apply(client, change);
   return (out) => out.ok();
 }
@@ -149,21 +149,16 @@ async function setByMajority(client: Client, change: Change): Promise<Answer> {
 /** Makes EXEC fail if a queued CONFIG SET needs a majority that is missing. */
 export function confirmQueuedSettings(client: Client, transaction: Transaction): Promise<void> | null {
   const needsMajority = transaction.queued.some(
-    (each) => each.kind === 'local' && each.command.name === 'config' && decisionOf(client, each.request) !== null,
+    (each) => each.kind === 'local' && each.command.name === 'config' && storedChangeOf(client, each.request) !== null,
   );
-  const confirming = needsMajority ? client.server.lastingSettings.confirmMajority() : null;
+  const confirming = needsMajority ? client.server.lastingSettings.confirmStorable() : null;
   return confirming?.catch((error: unknown) => transaction.fail(Refusal.of(toKvorumError(error)))) ?? null;
 }
 
 /** CONFIG REWRITE writes no file, and tells whether the values of CONFIG SET will outlast a restart. */
 function rewrite({ server }: Client, _request: Request, out: ReplyWriter): void {
-  const { failed: names } = server.lastingSettings;
   if (server.router.system === undefined) out.error('ERR The server is running without a config file');
-  else if (names.length === 0) out.ok();
-  else
-    out.error(
-      `ERR Rewriting config file: ${names.join(', ')} will be stored when all replicas are upgraded and a majority is reachable`,
-    );
+  else out.ok();
 }
 
 /** CONFIG RESETSTAT resets the counters of INFO. */

@@ -20,8 +20,6 @@ export interface Setting {
   readonly change?: (settings: Settings, text: string) => string | null;
   /** Returns the reason why a valid value cannot take effect for this client, or null. */
   readonly refusal?: (client: Client, text: string) => string | null;
-  /** Set if the value decides which data is kept or written. Only a majority then acknowledges it. */
-  readonly decidesData?: true;
   /** Normalizes a valid value for the system group: the setting's canonical name, and its text or null for the default. */
   readonly stored?: (text: string) => readonly [name: string, text: string | null];
 }
@@ -159,7 +157,6 @@ function integer(
 /** `maxmemory` reports the heap limit by default. Setting that same value disables the cap, also where the heap has another size. */
 const MAX_MEMORY: Setting = {
   name: 'maxmemory',
-  decidesData: true,
   value: (client) => String(maxMemoryOf(client).maxBytes),
   stored: (text) => ['maxmemory', memoryOf(text) === memoryLimitBytes() ? null : text],
   change: (settings, text) => {
@@ -172,7 +169,6 @@ const MAX_MEMORY: Setting = {
 
 const MAX_MEMORY_POLICY: Setting = {
   name: 'maxmemory-policy',
-  decidesData: true,
   value: (client) => maxMemoryOf(client).policy,
   change: (settings, text) => {
     const policy = policyNamed(text);
@@ -191,7 +187,6 @@ const MAX_MEMORY_POLICY: Setting = {
 
 const LUA_NUMBER_FORMAT: Setting = {
   name: 'lua-number-format',
-  decidesData: true,
   value: ({ server }) => server.settings.luaNumberFormat,
   change: (settings, text) => {
     const format = LUA_NUMBER_FORMATS.find((name) => name === text.toLowerCase());
@@ -230,7 +225,3 @@ export const SETTINGS: ReadonlyMap<string, Setting> = new Map(
     },
   ].map((setting) => [setting.name, setting]),
 );
-
-export function decidesData(name: string): boolean {
-  return SETTINGS.get(name.toLowerCase())?.decidesData === true;
-}

@@ -47,17 +47,14 @@ export class StoredSettings implements SettingControl {
     return () => void this.#listeners.delete(listener);
   }
 
-  async store(changes: readonly SettingChange[]): Promise<boolean> {
-    const { operations } = await submitTo(this.#options.member, { operations: changes.map(putOf) });
+  async store(changes: readonly SettingChange[]): Promise<void> {
+    await submitTo(this.#options.member, { operations: changes.map(putOf) });
     this.follow();
-    if (operations.some(({ status }) => status === 'unmet')) return false;
     await this.#options.awaitPropagation();
-    return true;
   }
 }
 
-function putOf({ ifRevision, name, ...setting }: SettingChange): Operation {
+function putOf({ name, ...setting }: SettingChange): Operation {
   const put = { op: 'put', key: PREFIX + name, value: Buffer.from(JSON.stringify(setting)) } as const;
-  if (ifRevision === undefined) return { ...put, returnPrevious: true }; // `submitTo` takes no plain put.
-  return { ...put, condition: ifRevision === null ? { kind: 'absent' } : { kind: 'revision', revision: ifRevision } };
+  return { ...put, returnPrevious: true }; // `submitTo` takes no plain put.
 }

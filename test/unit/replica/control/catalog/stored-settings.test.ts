@@ -12,16 +12,22 @@ async function ask(cluster: VirtualCluster, id: string, ...commands: readonly st
   return replies;
 }
 
-t.test('without a majority, a setting that decides over data is refused and has no effect', async (t) => {
+t.test('without a majority, a setting is refused and has no effect', async (t) => {
   const { cluster } = await startVirtualRedis(t, { replicas: 3 });
-  const get = 'CONFIG GET maxmemory maxmemory-policy lua-number-format hz';
+  const get = 'CONFIG GET maxmemory maxmemory-policy lua-number-format hz notify-keyspace-events';
   const before = await ask(cluster, 'n3', get);
   cluster.isolate('n3');
-  for (const setting of ['MAXMEMORY 1', 'maxmemory-policy allkeys-lru', 'lua-number-format 17-digits']) {
+  for (const setting of [
+    'MAXMEMORY 1',
+    'maxmemory-policy allkeys-lru',
+    'lua-number-format 17-digits',
+    'notify-keyspace-events Ex',
+  ]) {
     const set = `CONFIG SET hz 11 ${setting}`;
     t.matchStrict((await ask(cluster, 'n3', set))[0], /^-(CLUSTERDOWN|TRYAGAIN)/);
     t.matchStrict((await ask(cluster, 'n3', 'MULTI', set, 'EXEC'))[2], /^-EXECABORT .*CLUSTERDOWN/);
   }
+  t.strictSame(await ask(cluster, 'n3', 'CONFIG SET appendonly yes'), ['+OK'], 'a fixed value needs no majority');
   cluster.isolate('n3', false);
   await cluster.sleep(5000);
   for (const id of cluster.ids) t.strictSame(await ask(cluster, id, get), before);
