@@ -1,20 +1,25 @@
 import { Buffer } from 'node:buffer';
 import type { ReplicaId } from '../base/brand.js';
-import type { PeerVersions } from '../base/releases.js';
 import { ClientOrders, ORDER_METHOD, type ClientOrdersOptions } from '../replica/client-orders.js';
 import type { Replica } from '../replica/loop/replica.js';
 import type { ApiHandler } from '../replica/router.js';
+import type { Transport } from '../transport/transport.js';
 
 /** Connects a replica's client orders to its peer links. `members` lists all replicas of the cluster. */
 export function linkClientOrders(
-  { forwarding, peerApi, self }: Replica,
-  transport: PeerVersions,
+  { admission, forwarding, peerApi, self }: Replica,
+  transport: Pick<Transport, 'status' | 'versionOf'>,
   members: () => readonly { readonly id: ReplicaId }[],
-  timing: Pick<ClientOrdersOptions, 'scheduler' | 'timeoutMs'>,
+  timing: Pick<ClientOrdersOptions, 'clock' | 'scheduler' | 'timeoutMs'>,
 ): ClientOrders {
   if (peerApi === null || forwarding === null) return new ClientOrders({ self, ...timing });
   const peers: ClientOrdersOptions['peers'] = {
     ids: () => members().flatMap(({ id }) => (id === self ? [] : id)),
+    expected: () =>
+      (admission.open ? transport.status() : []).flatMap(({ connected, lastError, peer, receivedFrames }) =>
+        connected || lastError === null || receivedFrames > 0 ? peer : [],
+      ),
+    isStopping: (peer) => forwarding.forwarder.isStopping(peer),
     versions: transport,
     ask: (to, body, timeoutMs) =>
       new Promise((resolve) =>
@@ -24,10 +29,11 @@ export function linkClientOrders(
       ),
   };
   const orders = new ClientOrders({ self, ...timing, peers });
-  const respond = async (body: Uint8Array | null, done: Parameters<ApiHandler>[2]): Promise<void> => {
-    const answer = await orders.serve(body ?? Buffer.alloc(0));
+  const respond = async (from: ReplicaId, body: Uint8Array | null, done: Parameters<ApiHandler>[2]): Promise<void> => {
+    const answer = await orders.serve(from, body ?? Buffer.alloc(0));
     done(typeof answer === 'string' ? { failed: answer, sent: true } : { status: 200, headers: {}, body: answer });
   };
-  forwarding.requests.orderHandler = (_from, { body }, done) => void respond(body, done);
+  forwarding.requests.orderHandler = (from, { body }, done) => void respond(from, body, done);
+  forwarding.onLinked = (peer) => orders.onPeerUp(peer);
   return orders;
 }

@@ -5,6 +5,7 @@ import type { User } from '../access/users.js';
 import { parseGroupId, type GroupId, type ReplicaId } from '../base/brand.js';
 import { archiveViews } from '../api/archive-status.js';
 import { assertDefined } from '../base/assert.js';
+import { systemClock } from '../base/clock.js';
 import { databaseName, DATABASES } from '../base/databases.js';
 import type { KvorumError } from '../base/errors/error.js';
 import { PEER_CAPABILITY, peerSupports } from '../base/releases.js';
@@ -129,7 +130,8 @@ export class NodeRouter implements Router {
     });
     if (this.#keyspaces.system !== undefined) this.system = this.#keyspaces.system;
     if (replica.peerApi !== null) this.peerApi = replica.peerApi;
-    const timing = { scheduler: options.scheduler ?? systemScheduler, timeoutMs: topology.timing.requestTimeoutMs };
+    const { clock = systemClock, scheduler = systemScheduler } = options;
+    const timing = { clock, scheduler, timeoutMs: topology.timing.requestTimeoutMs };
     this.clientOrders = linkClientOrders(replica, options.transport, () => this.replicas, timing);
     this.sessions = this.#createSessions();
     const { clientBytesPerSecond, clientConnectionsMax, clientRequestsPerSecond } = topology.api;
@@ -202,6 +204,7 @@ export class NodeRouter implements Router {
 
   close(): void {
     this.#access.close();
+    this.clientOrders.close();
   }
 
   /** The error for a full disk or heap. A full heap refuses deletes too, which take memory until the next checkpoint. */

@@ -162,6 +162,7 @@ async function start(options: NodeOptions, journal: Journal, closers: (() => Pro
   await replica.start();
   router.updateUsers();
   await replica.admission.firstContact.over;
+  await router.clientOrders.followPauses();
   if (replica.failure !== null) throw replica.failure;
   const reset = topology.memory ? null : new AdminReset(dir, router.system?.users ?? null, logger);
   closers.push(async () => reset?.close());

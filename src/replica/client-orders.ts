@@ -4,16 +4,20 @@
  */
 import { Buffer } from 'node:buffer';
 import type { ReplicaId } from '../base/brand.js';
+import type { Clock } from '../base/clock.js';
 import { toKvorumError } from '../base/errors/error.js';
 import { PEER_CAPABILITY, peerLacks, peerSupports, type PeerVersions } from '../base/releases.js';
 import type { Scheduler } from '../base/scheduler.js';
+import { PauseRecord, type PauseOrder, type PauseReport } from './pause-record.js';
 
 /** The `method` of an ApiRequest whose body is an order, as JSON. The body of the response is the order's results. */
 export const ORDER_METHOD = 'ORDER';
 /** The interval at which a pause looks whether the writes before it have ended. */
 const POLL_MS = 2;
-
-export type PauseMode = 'write' | 'all';
+/** The interval between attempts to learn a connected peer's pause. It is short, since clients may write meanwhile. */
+const RECALL_AGAIN_MS = 20;
+/** The longest wait for a peer's pause, which also bounds the delay of a start. */
+const RECALL_MS_MAX = 1000;
 
 /** One condition on a Redis connection. Ids are decimal text, since a client may name any 64-bit number. */
 export type ClientFilter =
@@ -31,9 +35,14 @@ export type ClientOrder =
       readonly skipsSender: boolean;
     }
   | { readonly kind: 'unblock'; readonly id: string; readonly withError: boolean }
-  | { readonly kind: 'pause'; readonly timeoutMs: number; readonly mode: PauseMode }
-  | { readonly kind: 'unpause' }
+  | PauseOrder
   | { readonly kind: 'configure'; readonly values: readonly (readonly [name: string, value: string | null])[] };
+
+/** Asks a peer for its `PauseReport`. With `isMutual` the peer asks back, since only one side may have seen the link fail. */
+interface Recall {
+  readonly kind: 'recall';
+  readonly isMutual: boolean;
+}
 
 /** The Redis port or the HTTP port of a replica. */
 export interface ClientPort {
@@ -46,8 +55,8 @@ export interface ClientPort {
 export interface Unconfirmed {
   readonly replica: ReplicaId;
   readonly why: string;
-  /** True if the replica is not connected. */
-  readonly isDown: boolean;
+  /** True if the replica takes no orders: it is not connected, shuts down, or runs an older version. */
+  readonly isAbsent: boolean;
 }
 
 export interface OrderOutcome {
@@ -57,6 +66,7 @@ export interface OrderOutcome {
 
 export interface ClientOrdersOptions {
   readonly self: ReplicaId;
+  readonly clock: Clock;
   readonly scheduler: Scheduler;
   /** The time that a replica has for an order. */
   readonly timeoutMs: number;
@@ -64,6 +74,9 @@ export interface ClientOrdersOptions {
   readonly peers?: {
     readonly versions: PeerVersions;
     ids(): readonly ReplicaId[];
+    /** The peers that are connected, or may be so in a moment. */
+    expected(): readonly ReplicaId[];
+    isStopping(peer: ReplicaId): boolean;
     /** Resolves to the body of the response, or to the reason why there is none. */
     ask(to: ReplicaId, body: Uint8Array, timeoutMs: number): Promise<Uint8Array | string>;
   };
@@ -72,14 +85,22 @@ export interface ClientOrdersOptions {
 export class ClientOrders {
   readonly #options: ClientOrdersOptions;
   readonly #ports = new Set<ClientPort>();
+  readonly #pause: PauseRecord;
+  /** The peers whose pause this replica has learned since its start; null unless it follows their pauses. */
+  #recalled: Set<ReplicaId> | null = null;
+  /** The latest question to each peer that has not answered it. */
+  readonly #recalls = new Map<ReplicaId, Recall>();
 
   constructor(options: ClientOrdersOptions) {
     this.#options = options;
+    this.#pause = new PauseRecord(options.clock);
   }
 
   /** Passes orders to the port until the returned function is called. */
   attach(port: ClientPort): () => void {
     this.#ports.add(port);
+    const { rest } = this.#pause;
+    if (rest !== null) port.obey(rest);
     return () => this.#ports.delete(port);
   }
 
@@ -87,7 +108,57 @@ export class ClientOrders {
     return (this.#options.peers?.ids().length ?? 0) > 0;
   }
 
+  /**
+   * Begins to learn from each peer that connects whether the cluster is paused. Resolves once the reachable peers have
+   * told it. Call it before accepting clients.
+   */
+  async followPauses(): Promise<void> {
+    const { clock, peers, scheduler } = this.#options;
+    const recalled = (this.#recalled = new Set<ReplicaId>());
+    if (peers === undefined) return;
+    for (const peer of peers.ids()) this.onPeerUp(peer);
+    const isDue = (peer: ReplicaId): boolean =>
+      !recalled.has(peer) && !peerLacks(peers.versions, peer, PEER_CAPABILITY.clientOrders);
+    const untilMs = clock.monotonicMs() + RECALL_MS_MAX;
+    while (peers.expected().some(isDue) && clock.monotonicMs() < untilMs)
+      await new Promise<void>((resolve) => scheduler.after(POLL_MS, resolve));
+  }
+
+  onPeerUp(peer: ReplicaId): void {
+    void this.#recall(peer, { kind: 'recall', isMutual: true });
+  }
+
+  close(): void {
+    this.#recalled = null;
+    this.#recalls.clear();
+  }
+
+  /** Asks until the peer answers, its link is down, or a later question replaces this one. */
+  async #recall(peer: ReplicaId, recall: Recall): Promise<void> {
+    const { clock, peers, scheduler } = this.#options;
+    if (peers === undefined || this.#recalled === null) return;
+    this.#recalls.set(peer, recall);
+    const isLatest = (): boolean => this.#recalls.get(peer) === recall;
+    while (isLatest() && peerSupports(peers.versions, peer, PEER_CAPABILITY.clientOrders)) {
+      const askedMs = clock.monotonicMs();
+      const answer = await peers.ask(peer, Buffer.from(JSON.stringify(recall)), RECALL_MS_MAX);
+      if (typeof answer !== 'string') {
+        const report = parse(answer) as PauseReport | null;
+        if (report !== null && this.#pause.adopt(report, askedMs)) this.#tellPorts(report.order);
+        this.#recalled?.add(peer);
+        break;
+      }
+      if (isLatest()) await new Promise<void>((resolve) => scheduler.after(RECALL_AGAIN_MS, resolve));
+    }
+    if (isLatest()) this.#recalls.delete(peer);
+  }
+
   runHere(order: ClientOrder): readonly string[] {
+    if (order.kind === 'pause' || order.kind === 'unpause') this.#pause.note(order);
+    return this.#tellPorts(order);
+  }
+
+  #tellPorts(order: ClientOrder): readonly string[] {
     return [...this.#ports].flatMap((port) => port.obey(order));
   }
 
@@ -100,15 +171,17 @@ export class ClientOrders {
       results: answers.flatMap((answer) => (typeof answer === 'string' ? [] : answer)),
       unconfirmed: ids.flatMap((replica, at) => {
         const why = answers[at];
-        return typeof why === 'string' ? { replica, why, isDown: why === DOWN } : [];
+        return typeof why === 'string' ? { replica, why, isAbsent: [DOWN, STOPPING, OLDER].includes(why) } : [];
       }),
     };
   }
 
   /** Carries out a peer's order. Resolves to the body of the response, or to the reason why there is none. */
-  async serve(body: Uint8Array): Promise<Uint8Array | string> {
+  async serve(from: ReplicaId, body: Uint8Array): Promise<Uint8Array | string> {
     try {
-      const answer = await this.#complete(parse(body) as ClientOrder);
+      const order = parse(body) as ClientOrder | Recall;
+      if (order.kind === 'recall' && order.isMutual) void this.#recall(from, { kind: 'recall', isMutual: false });
+      const answer = order.kind === 'recall' ? this.#pause.report : await this.#complete(order);
       return typeof answer === 'string' ? answer : Buffer.from(JSON.stringify(answer));
     } catch (error) {
       return toKvorumError(error).message;
@@ -132,14 +205,19 @@ export class ClientOrders {
   async #ask(to: ReplicaId, order: ClientOrder): Promise<readonly string[] | string> {
     const { peers, timeoutMs } = this.#options;
     if (peers === undefined) return DOWN;
-    if (peerLacks(peers.versions, to, PEER_CAPABILITY.clientOrders)) return 'it runs an older version';
-    if (!peerSupports(peers.versions, to, PEER_CAPABILITY.clientOrders)) return DOWN;
+    if (peerLacks(peers.versions, to, PEER_CAPABILITY.clientOrders)) return OLDER;
+    const isUp = (): boolean => peerSupports(peers.versions, to, PEER_CAPABILITY.clientOrders);
+    if (!isUp()) return DOWN;
+    if (peers.isStopping(to)) return STOPPING;
     const answer = await peers.ask(to, Buffer.from(JSON.stringify(order)), 2 * timeoutMs);
-    return typeof answer === 'string' ? answer : (parse(answer) as readonly string[]);
+    if (typeof answer !== 'string') return parse(answer) as readonly string[];
+    return isUp() ? answer : DOWN;
   }
 }
 
 const DOWN = 'it is not connected';
+const STOPPING = 'it is shutting down';
+const OLDER = 'it runs an older version';
 
 function parse({ buffer, byteOffset, length }: Uint8Array): unknown {
   return JSON.parse(Buffer.from(buffer, byteOffset, length).toString());

@@ -1,6 +1,6 @@
 import { backgroundScheduler } from '../../base/scheduler.js';
 import { performance } from '../../base/timers.js';
-import type { PauseMode } from '../../replica/client-orders.js';
+import type { PauseMode } from '../../replica/pause-record.js';
 import { writes, type CommandMetadata } from './metadata.js';
 import type { Transaction } from './transaction.js';
 
@@ -23,6 +23,10 @@ export class Pause {
 
   constructor(onChanged: (isPaused: boolean) => void = () => undefined) {
     this.#onChanged = onChanged;
+  }
+
+  get isOn(): boolean {
+    return this.#mode !== null;
   }
 
   get postponed(): number {

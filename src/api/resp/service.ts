@@ -153,7 +153,8 @@ export class RespService implements ConnectionHost, ClientPort {
     this.flushAudit = new FlushAudit(this.#logger, clock, scheduler);
     this.failedLogin = failedLogins(this.#logger, 'redis');
     this.#stopWatching = this.access.watch(() => this.#onRightsChanged());
-    this.orders = router.clientOrders ?? new ClientOrders({ self: router.self, scheduler, timeoutMs: downAfterMs });
+    this.orders =
+      router.clientOrders ?? new ClientOrders({ self: router.self, clock, scheduler, timeoutMs: downAfterMs });
     this.#stopObeying = this.orders.attach(this);
     const connections = options.connectionsMax ?? RESP_LIMITS.connections;
     this.limits = { ...RESP_LIMITS, connections, ...options.limits };
@@ -348,6 +349,8 @@ export class RespService implements ConnectionHost, ClientPort {
 
   /** Closes each connection once its commands in progress are answered. */
   drain(): void {
+    // The pause ends with the service, and the commands that it has held must not run then.
+    if (this.pause.isOn) for (const connection of this.#connections) connection.dismiss();
     this.#stop();
     for (const connection of this.#connections) connection.release();
   }

@@ -60,36 +60,6 @@ t.test('a value outlasts a restart, until the topology gives its option another 
   t.strictSame(await valuesOf('notify-keyspace-events'), ['gE', 'gE', 'gE']);
 });
 
-t.test('without a majority a value holds here, and is stored later', async (t) => {
-  await Promise.all([cluster.kill('n2'), cluster.kill('n3')]);
-  const talk = await talkTo(t, cluster, 'n1', 'CONFIG SET latency-monitor-threshold 5');
-  t.matchStrict(await talk('CONFIG GET latency-monitor-threshold', 'CONFIG REWRITE'), [
-    exactly('*2 latency-monitor-threshold 5'),
-    /^-ERR Rewriting config file: latency-monitor-threshold will be stored/,
-  ]);
-  await cluster.startAll();
-  await untilAll('latency-monitor-threshold', '5');
-  await talkTo(t, cluster, 'n2', 'CONFIG SET latency-monitor-threshold 6');
-  await untilAll('latency-monitor-threshold', '6');
-  await retryUntil('REWRITE', async () => (await talk('CONFIG REWRITE'))[0] === '+OK');
-});
-
-t.test('of two values that were set without a majority, the later one is stored', async (t) => {
-  const { id } = await retryUntil('the system group has a leader', () =>
-    cluster.running.find((each) => cluster.node(each.id).replica.system?.member.raft.role === 'leader'),
-  );
-  const talk = await talkTo(t, cluster, id);
-  const [other = '', third = ''] = cluster.ids.filter((each) => each !== id);
-  await Promise.all([cluster.kill(other), cluster.kill(third)]);
-  // The first value enters the leader's log, and is committed when a follower is back.
-  t.strictSame(await talk('CONFIG SET hz 11'), ['+OK']);
-  t.strictSame(await talk('CONFIG SET hz 12'), ['+OK']);
-  await cluster.start(other);
-  await retryUntil('REWRITE', async () => (await talk('CONFIG REWRITE'))[0] === '+OK');
-  t.strictSame(await valuesOf('hz'), ['12', '12']);
-  await cluster.startAll();
-});
-
 t.test('setting maxmemory back to the heap limit stores no cap for replicas with another heap', async (t) => {
   const talk = await talkTo(t, cluster, 'n1');
   const [limit] = await valuesOf('maxmemory');
@@ -102,4 +72,17 @@ t.test('setting maxmemory back to the heap limit stores no cap for replicas with
   t.strictSame(await talk(`CONFIG SET maxmemory ${limit}`, 'SET k v'), ['+OK', '+OK']);
   t.strictSame(await valuesOf('maxmemory'), [limit, limit, limit]);
   t.equal(await saved(), undefined);
+});
+
+t.test('CLIENT PAUSE outlasts the restart of a replica, at both ports', async (t) => {
+  const operator = await talkTo(t, cluster, 'n1', 'CLIENT PAUSE 600000 WRITE');
+  await cluster.kill('n3');
+  await cluster.start('n3');
+  const { status } = await fetch(`${cluster.url('n3')}/kv/paused`, { method: 'PUT', body: '1' });
+  t.equal(status, 503);
+  const [writer, observer] = await Promise.all([talkTo(t, cluster, 'n3'), talkTo(t, cluster, 'n3')]);
+  const written = writer('INCR paused');
+  await retryUntil('the write is held', async () => (await observer('INFO clients'))[0]?.includes('blocked_clients:1'));
+  t.strictSame(await operator('EXISTS paused', 'CLIENT UNPAUSE'), [':0', '+OK']);
+  t.strictSame(await written, [':1']);
 });

@@ -41,8 +41,8 @@ export function planList(client: Client, request: Request): OrderPlan | string {
     order: { kind: 'list', filters: filter === null ? [] : [filter] },
     // A client of Redis Cluster asks each node, and joins the lists.
     isLocal: client.server.isCluster || (filter?.by === 'id' && isHere(client, filter)),
-    // Job queues list their workers, which must go on while a replica is down.
-    isWhole: (_lines, unconfirmed) => unconfirmed.every(({ isDown }) => isDown),
+    // Job queues list their workers, which must go on while a replica is down or awaits its upgrade.
+    isWhole: (_lines, unconfirmed) => unconfirmed.every(({ isAbsent }) => isAbsent),
     answer: (out, lines) => out.verbatim(lines.map((line) => `${line}\n`).join('')),
   };
 }

@@ -27,6 +27,8 @@ export class Forwarding {
   readonly forwarder: Forwarder;
   readonly requests: ForwardedRequests;
   readonly returning: ReturningPeers;
+  /** Called when the link to a peer has come up. */
+  onLinked: (peer: ReplicaId) => void = () => undefined;
   readonly #host: HeldGroups & ReceiverHost;
   /** The queue of messages from this replica to itself that are being delivered. */
   readonly #own: (readonly [GroupId, ClientMessage])[] = [];
@@ -46,6 +48,7 @@ export class Forwarding {
   }
 
   onPeerUp(peer: ReplicaId): void {
+    this.onLinked(peer);
     if (this.#host.probes?.(peer) !== true) return;
     this.returning.add(peer);
     this.forwarder.forgetLeader(peer);

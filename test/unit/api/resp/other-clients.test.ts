@@ -58,6 +58,37 @@ t.test('after PAUSE no client changes a key, until UNPAUSE at any replica', asyn
   t.equal(await ask(cluster, operators[2], 'GET n'), '6');
 });
 
+t.test('a replica that reconnects learns the PAUSE or UNPAUSE that it has missed', async (t) => {
+  const { cluster, nodes, sleep } = await startVirtualRedis(t, { replicas: 3 });
+  for (const { router } of nodes) void router.clientOrders.followPauses();
+  const [operator, , client] = connectAll(cluster);
+  const withoutN3 = async (command: string): Promise<void> => {
+    cluster.isolate('n3');
+    await sleep(3000);
+    t.matchStrict(await ask(cluster, operator, command), /^-ERR .* not confirmed by n3/);
+    cluster.isolate('n3', false);
+    await sleep(3000);
+  };
+  await withoutN3('CLIENT PAUSE 600000 WRITE');
+  client.send('INCR n');
+  await sleep(1000);
+  t.equal(await ask(cluster, operator, 'EXISTS n'), ':0');
+  await withoutN3('CLIENT UNPAUSE');
+  t.strictSame(client.take(), [':1']);
+  t.equal(await ask(cluster, operator, 'INCR n'), ':2', 'the outdated pause does not spread');
+});
+
+t.test('a replica that shuts down during PAUSE runs none of the held writes', async (t) => {
+  const { cluster, sleep } = await startVirtualRedis(t, { replicas: 3 });
+  const [operator, , client] = connectAll(cluster);
+  t.equal(await ask(cluster, operator, 'CLIENT PAUSE 600000 WRITE'), '+OK');
+  client.send('INCR n');
+  await sleep(100);
+  redisOf(cluster.node('n3')).drain();
+  await cluster.until('the end of the connection', () => client.isClosed);
+  t.strictSame([client.take(), await ask(cluster, operator, 'EXISTS n')], [[], ':0']);
+});
+
 t.test('a replica that is down is named, unless the answer does not depend on it', async (t) => {
   const { cluster, sleep } = await startVirtualRedis(t, { replicas: 3 });
   const [operator, client] = connectAll(cluster);
@@ -73,11 +104,23 @@ t.test('a replica that is down is named, unless the answer does not depend on it
     );
 });
 
-t.test('a replica of an older version is named', async (t) => {
+t.test('LIST leaves out a replica that shuts down, or is lost while it is asked', async (t) => {
+  const { cluster, sleep } = await startVirtualRedis(t, { replicas: 3 });
+  const [operator] = connectAll(cluster);
+  void cluster.node('n2').router.drainForwarded();
+  await sleep(100);
+  operator.send('CLIENT LIST');
+  cluster.isolate('n3');
+  await sleep(5000);
+  t.equal(operator.take()[0]?.match(/\bid=/g)?.length, 1);
+});
+
+t.test('a replica of an older version is named, and left out of LIST', async (t) => {
   const release = { protocol: RELEASE_0_9.protocol, level: RELEASE_0_9.level };
   const cluster = await VirtualCluster.start(t, { setup: (id) => (id === 'n3' ? { release } : {}) });
   const [operator] = connectAll(cluster);
-  for (const command of ['LIST', 'KILL USER default', 'PAUSE 1 WRITE'])
+  t.equal((await ask(cluster, operator, 'CLIENT LIST')).match(/\bid=/g)?.length, 2);
+  for (const command of ['KILL USER default', 'PAUSE 1 WRITE'])
     t.matchStrict(await ask(cluster, operator, `CLIENT ${command}`), /^-ERR .* by n3 \(it runs an older version\)/);
 });
 
