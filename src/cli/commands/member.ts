@@ -204,8 +204,16 @@ interface Removal {
   readonly atRisk: ReadonlyMap<string, readonly string[]>;
 }
 
-/** Says what a removal may lose, and asks for consent. */
-async function confirmRemoval(command: Command, client: KvorumClient, name: string): Promise<Removal> {
+/** Shows what the placed keyspaces lack without these replicas. The removal itself reports a plan that is impossible. */
+async function warnOfPlacement(client: KvorumClient, drain: readonly string[]): Promise<void> {
+  const plan = await client.rebalance({ dryRun: true, drain }).catch(() => null);
+  for (const { keyspace, violations } of plan?.keyspaces ?? []) {
+    for (const violation of violations) process.stderr.write(`${keyspace}: ${violation}\n`);
+  }
+}
+
+/** Says what a removal may lose, and asks for consent. `isFinal` means that no successor takes over. */
+async function confirmRemoval(command: Command, client: KvorumClient, name: string, isFinal = false): Promise<Removal> {
   const view = await client.members();
   const ids = replicasNamed(view, name);
   const silent = view.members.filter(({ connected, id, role }) => ids.includes(id) && !connected && role !== 'removed');
@@ -216,6 +224,7 @@ async function confirmRemoval(command: Command, client: KvorumClient, name: stri
   );
   const atRisk = new Map(silent.map(({ id }) => [id, leaderless]));
   process.stderr.write(lossesOf(atRisk, 'before'));
+  if (isFinal) await warnOfPlacement(client, ids);
   await confirm(command, `${name} leaves the cluster for ever: it cannot come back, and its id cannot be used again.`);
   return { ids, atRisk, successors: awaitedSuccessors(view, ids) };
 }
@@ -272,7 +281,7 @@ function removeCommand(): Command {
     )
     .action(async (name: string, flags: ChangeFlags, command: Command) => {
       const client = clientOf(command);
-      const { atRisk, ids } = await confirmRemoval(command, client, name);
+      const { atRisk, ids } = await confirmRemoval(command, client, name, true);
       const lost = new Map(atRisk);
       const print = progressPrinter();
       const options: MemberIntentOptions = {

@@ -103,3 +103,34 @@ for (const engine of ['raft', 'semisync', 'lww', 'causal']) {
     await empty.close();
   });
 }
+
+t.test('a drain names what becomes of a write quorum, which returns with the copies', async (t) => {
+  const keyspaces = {
+    default: { engine: 'semisync', partitions: 2, replicasPerRegion: 1 },
+    wide: { engine: 'semisync', partitions: 1, replicasPerRegion: 2, writeQuorum: 2 },
+  };
+  const cluster = await createCluster({ topology: await topologyOf(testDirectory(t), keyspaces) });
+  t.teardown(() => cluster.close());
+  const client = clientOf(cluster.nodes[0] as ReplicaNode);
+  const quorumIs = (name: string, wanted: number): Promise<boolean> =>
+    until(`the write quorum ${wanted} of ${name}`, async () => {
+      const view = await client.writeQuorum(name).catch(() => null);
+      return view?.write_quorum === wanted;
+    });
+  await quorumIs('wide', 2);
+  const europe = cluster.nodes.slice(2).map(({ id }) => id);
+  const plan = await client.rebalance({ drain: europe });
+  const waiting = 'a write quorum above 1 holds the moves up: kvorum quorum 1 --keyspace';
+  t.strictSame(Object.fromEntries(plan.keyspaces.map(({ keyspace, violations }) => [keyspace, violations])), {
+    default: [
+      'one copy of each partition stays, so the write quorum becomes 0: acknowledged writes are on one disk',
+      `${waiting} default`,
+    ],
+    wide: [`${waiting} wide`],
+  });
+  await quorumIs('default', 0);
+  await until('a lower write quorum', () => client.setWriteQuorum(1, 'wide').catch(() => null));
+  await until('the end of the moves', () => placementOf(cluster).progress.keyspaces.length === 0);
+  await rebalance(cluster, { undrain: europe });
+  await quorumIs('default', 1);
+});

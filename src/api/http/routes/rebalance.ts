@@ -1,7 +1,13 @@
 import { replicaId, type ReplicaId } from '../../../base/brand.js';
+import type { Router } from '../../../replica/router.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { Move, Violation } from '../../../cluster/planner/types.js';
-import type { PlacementControl, RebalancePlan, RebalanceProgress } from '../../../replica/system-control.js';
+import type {
+  PlacementControl,
+  KeyspacePlan,
+  RebalancePlan,
+  RebalanceProgress,
+} from '../../../replica/system-control.js';
 import type { Exchange } from '../exchange.js';
 import { converted, flag, given, text, type Field } from '../schema/fields.js';
 import { route, type RouteSpec } from '../route.js';
@@ -35,6 +41,9 @@ function moveJson({ from, partition, to }: Move): Record<string, unknown> {
   return { partition, from, to };
 }
 
+const LAST_COPY =
+  'one copy of each partition stays, so the write quorum becomes 0: acknowledged writes are on one disk';
+
 function violationText(violation: Violation): string {
   const where = violation.region === null ? '' : ` in region ${violation.region}`;
   if (violation.rule === 'copies') return `${violation.placed} copies${where} instead of ${violation.required}`;
@@ -42,18 +51,32 @@ function violationText(violation: Violation): string {
   return `replicas${where} hold from ${violation.least} to ${violation.most} partitions`;
 }
 
-function planJson({ bytes, drained, keyspaces, seconds }: RebalancePlan, dryRun: boolean): Record<string, unknown> {
+/** What the plan means for the write quorum of a `semisync` keyspace. Draining a whole region drops copies, and violates no rule. */
+function quorumTexts(router: Router, { keyspace: name, load, moves }: KeyspacePlan): readonly string[] {
+  const keyspace = router.keyspace(name);
+  if (keyspace?.can.writeQuorum !== true || moves.every(({ to }) => to !== null)) return [];
+  const copies = [...load.values()].reduce((sum, held) => sum + held, 0) / (keyspace.partitions?.groups.length ?? 1);
+  const highest = Math.max(1, copies - 1); // The last follower acknowledges its own removal.
+  const waiting = `a write quorum above ${highest} holds the moves up: kvorum quorum ${highest} --keyspace ${name}`;
+  return copies > 1 ? [waiting] : [LAST_COPY, waiting];
+}
+
+function planJson(
+  router: Router,
+  { bytes, drained, keyspaces, seconds }: RebalancePlan,
+  dryRun: boolean,
+): Record<string, unknown> {
   return {
     dry_run: dryRun,
     moves: keyspaces.reduce((sum, { moves }) => sum + moves.length, 0),
     bytes,
     seconds: Math.ceil(seconds),
     drained,
-    keyspaces: keyspaces.map(({ keyspace, load, moves, violations }) => ({
-      keyspace,
-      moves: moves.map((move) => ({ ...moveJson(move), bytes: move.bytes })),
-      load: Object.fromEntries(load),
-      violations: violations.map(violationText),
+    keyspaces: keyspaces.map((plan) => ({
+      keyspace: plan.keyspace,
+      moves: plan.moves.map((move) => ({ ...moveJson(move), bytes: move.bytes })),
+      load: Object.fromEntries(plan.load),
+      violations: [...plan.violations.map(violationText), ...quorumTexts(router, plan)],
     })),
   };
 }
@@ -142,7 +165,9 @@ export const REBALANCE_ROUTES: readonly RouteSpec[] = [
       const dryRun = dry || dryToo;
       exchange.extendTimeout(PLAN_MS);
       const request = { drain, undrain, dryRun, ...(keyspace !== undefined && { keyspace }) };
-      exchange.later(controlOf(exchange).rebalance(request), (plan) => exchange.json(200, planJson(plan, dryRun)));
+      exchange.later(controlOf(exchange).rebalance(request), (plan) =>
+        exchange.json(200, planJson(exchange.router, plan, dryRun)),
+      );
     },
   }),
   route('DELETE', '/admin/rebalance', {
