@@ -20,7 +20,7 @@ export function keysRead(command: AnyReadCommand, request: Request): readonly st
 
 /**
  * Starts a read. The keyspace is told the keys or the range only if it needs them: to choose partitions, to fetch from
- * other replicas, or to compare versions in a quorum read. A leaderless read without keys uses one replica.
+ * other replicas, or to compare versions in a quorum read.
  */
 export function readKeys(
   connection: ReadWaiter & {
@@ -58,7 +58,7 @@ export function readKeys(
   const scope = call ? { call } : options;
   const joined = session?.request();
   keyspace.read(
-    can.order ? consistency : 'one',
+    consistency,
     joined?.waiter ?? connection,
     token,
     inSession(monotonic ? { ...scope, ...monotonic } : scope, joined),

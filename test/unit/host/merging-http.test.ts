@@ -165,6 +165,6 @@ t.test('a keyspace that reads at quorum can be listed', async (t) => {
   const client = cluster.client('n1', { keyspace: 'strict' });
   await client.incr('k');
   t.equal((await client.scan({})).items.length, 1);
-  await t.rejects(client.scan({ consistency: 'quorum' }), { code: exactly('unsupported_consistency') });
+  t.equal((await client.scan({ consistency: 'all' })).items.length, 1);
   await t.rejects(client.setConflicts('default', 'merge'), { code: exactly('unsupported_by_engine') });
 });

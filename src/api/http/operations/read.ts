@@ -71,8 +71,6 @@ export function askedFor(exchange: Exchange, keyspace: Keyspace): AskedConsisten
   return { consistency: consistencyNamed(exchange.router, keyspace, asked) };
 }
 
-const COMPARED: ReadonlySet<Consistency> = new Set(['local_quorum', 'quorum', 'each_quorum', 'all']);
-
 /** Consistencies that any member serves from its own state. */
 const LOCAL: ReadonlySet<Consistency> = new Set(['stale', 'follower', 'bounded']);
 
@@ -104,10 +102,7 @@ export function read(
   use: (reader: KvReader) => void,
   scope: ReadScope = {},
 ): void {
-  // The levels of a leaderless keyspace compare single keys, so its default does not apply to a scan.
-  const isLocalScan =
-    keys === null && COMPARED.has(keyspace.defaultConsistency) && exchange.query.get('consistency') === undefined;
-  const asked: AskedConsistency = isLocalScan ? { consistency: 'session' } : askedFor(exchange, keyspace);
+  const asked = askedFor(exchange, keyspace);
   if (wasSentToLeader(exchange, keyspace, asked)) return;
   readAt(exchange, keyspace, asked, keys === null ? scope : { keys }, new ReadResponder(exchange, keyspace, use));
 }

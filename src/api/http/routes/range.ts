@@ -213,7 +213,7 @@ function deleteRange(exchange: Exchange, values: ValuesOf<typeof DELETE_FIELDS>,
   new RangeWalk(exchange, keyspace, values, {
     kind: 'write',
     member: 'deleted',
-    consistency: { consistency: !order ? 'one' : writeQuorum ? 'strong' : 'linearizable' },
+    consistency: { consistency: !order ? keyspace.defaultConsistency : writeQuorum ? 'strong' : 'linearizable' },
     pageKeys: DELETE_PAGE_KEYS,
     process: async (keys) => {
       if (written === null && cursorOf(values, false) === null) {

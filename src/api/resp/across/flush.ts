@@ -64,7 +64,7 @@ async function deleteInPages(
         last ??= { revision: reader.revision };
         return reader.scan(range);
       };
-      const { items, next }: ScanPage = await readOf(keyspace, 'one', scope, look);
+      const { items, next }: ScanPage = await readOf(keyspace, keyspace.defaultConsistency, scope, look);
       checkRightsKept(client);
       if (items.length > 0) await remove(items.map(([key]) => key));
       start = next;

@@ -30,7 +30,7 @@ export function scopeOf({
   partitions,
 }: SlicedRead): readonly [Consistency, ReadOptions] {
   const options = { ...(partitions && { partitions }), ...client.sessionIn(keyspace)?.request().options };
-  return [keyspace.can.order ? consistency : 'one', options];
+  return [consistency, options];
 }
 
 /** Yields the pages of a range, one per turn, until the client disconnects. `onState` sees the state of each page. */

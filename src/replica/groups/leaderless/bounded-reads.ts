@@ -1,10 +1,11 @@
 import type { ReplicaId } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
 import { covers, type Dot, type Vector } from '../../../base/dot.js';
-import type { KvorumError } from '../../../base/errors/error.js';
-import type { LeaderlessEvent } from '../../../engines/leaderless/events.js';
+import { KvorumError } from '../../../base/errors/error.js';
+import type { LeaderlessEvent, Requirement } from '../../../engines/leaderless/events.js';
 import type { Leaderless } from '../../../engines/leaderless/leaderless.js';
 import type { KvReader } from '../../../kv/types.js';
+import { countOf, isMet } from '../common/levels.js';
 import { Reads, tooStale } from '../common/reads.js';
 import type { ReadWaiter } from '../../router.js';
 import { Freshness } from './freshness.js';
@@ -31,10 +32,10 @@ export interface BoundedReadsOptions {
 interface Waiting {
   readonly waiter: ReadWaiter;
   readonly token: number;
-  readonly maxStalenessMs: number;
-  readonly from: readonly ReplicaId[];
-  /** The read needs all writes that the members in `from` had acknowledged at this time. */
-  readonly sinceMs: number;
+  /** Whether the local state has the writes that the read needs. */
+  readonly isReady: () => boolean;
+  /** The error at the deadline. */
+  readonly failure: (nowMs: number) => KvorumError;
   readonly deadlineMs: number;
 }
 
@@ -71,7 +72,7 @@ export class BoundedReads extends Reads {
   /** Serves or queues a read. `members` restricts the members whose writes count; non-members in it are ignored. */
   read(waiter: ReadWaiter, token: number, maxStalenessMs: number, members?: readonly ReplicaId[]): void {
     if (this.stopped !== null) return waiter.onError(token, this.stopped);
-    const { clock, core, requestTimeoutMs } = this.#options;
+    const { clock, core } = this.#options;
     const from = this.#others.filter((member) => members?.includes(member) !== false);
     const nowMs = clock.monotonicMs();
     this.#readMs = nowMs;
@@ -83,8 +84,36 @@ export class BoundedReads extends Reads {
     if (!from.every((member) => alive.includes(member))) {
       return this.refuse(waiter, token, tooStale(nowMs - knownMs, maxStalenessMs));
     }
-    if (!this.admit(waiter, token)) return;
-    this.#waiting.push({ waiter, token, maxStalenessMs, from, sinceMs, deadlineMs: nowMs + requestTimeoutMs });
+    const isReady = (): boolean => sinceMs <= this.freshness.sinceMs(from);
+    const failure = (atMs: number): KvorumError => tooStale(atMs - this.freshness.sinceMs(from), maxStalenessMs);
+    this.#wait({ waiter, token, isReady, failure }, sinceMs);
+  }
+
+  /**
+   * Serves a read once the local state has all writes that enough members have by now. This is a quorum read of all keys,
+   * for scans, whose keys are not known beforehand.
+   */
+  readAfter(need: Requirement, waiter: ReadWaiter, token: number): void {
+    if (this.stopped !== null) return waiter.onError(token, this.stopped);
+    const { clock, self } = this.#options;
+    const sinceMs = clock.monotonicMs();
+    const isFetched = (member: ReplicaId): boolean => member === self || sinceMs <= this.freshness.sinceMs([member]);
+    const isReady = (): boolean => isMet(need, isFetched);
+    if (isReady()) return this.serveNow(waiter, token, this.#options.reader());
+    const failure = (): KvorumError => {
+      const { have, required } = countOf(need, isFetched);
+      const detail = `The scan needs the writes of ${required} replicas, and has got those of ${have} in time`;
+      return new KvorumError('not_enough_replicas', detail, { extra: { alive: have, required } });
+    };
+    this.#wait({ waiter, token, isReady, failure }, sinceMs);
+  }
+
+  /** Queues a read that needs answers to digests sent at `sinceMs` or later. */
+  #wait(read: Omit<Waiting, 'deadlineMs'>, sinceMs: number): void {
+    if (!this.admit(read.waiter, read.token)) return;
+    const { clock, requestTimeoutMs } = this.#options;
+    const nowMs = clock.monotonicMs();
+    this.#waiting.push({ ...read, deadlineMs: nowMs + requestTimeoutMs });
     if (this.#askedMs < sinceMs) this.#ask(nowMs);
   }
 
@@ -96,7 +125,7 @@ export class BoundedReads extends Reads {
   /** Serves the reads that have become fresh enough; called after a digest arrives or writes are applied. */
   check(): void {
     if (this.#waiting.length === 0) return;
-    const ready = this.#take(({ from, sinceMs }) => sinceMs <= this.freshness.sinceMs(from));
+    const ready = this.#take(({ isReady }) => isReady());
     for (const { token, waiter } of ready) this.serve({ tokens: [token], waiters: [waiter] }, this.#options.reader());
   }
 
@@ -108,9 +137,8 @@ export class BoundedReads extends Reads {
 
   expire(nowMs: number): void {
     if (this.#waiting.length === 0) return;
-    for (const { from, maxStalenessMs, token, waiter } of this.#take(({ deadlineMs }) => deadlineMs <= nowMs)) {
-      const stalenessMs = nowMs - this.freshness.sinceMs(from);
-      this.fail({ tokens: [token], waiters: [waiter] }, tooStale(stalenessMs, maxStalenessMs));
+    for (const { failure, token, waiter } of this.#take(({ deadlineMs }) => deadlineMs <= nowMs)) {
+      this.fail({ tokens: [token], waiters: [waiter] }, failure(nowMs));
     }
     if (this.#waiting.length > 0 && nowMs - this.#askedMs >= ASK_AGAIN_MS) this.#ask(nowMs);
   }

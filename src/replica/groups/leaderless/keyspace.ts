@@ -317,10 +317,7 @@ export class LeaderlessKeyspace extends GroupKeyspace {
 
   #readMany(level: Level, waiter: ReadWaiter, token: number, options: ReadOptions | undefined): void {
     const keys = options?.keys;
-    if (keys === undefined) {
-      const detail = `A scan at level ${level} is not offered: versions are compared key by key. Scan at level one`;
-      return waiter.onError(token, new KvorumError('unsupported_consistency', detail));
-    }
+    if (keys === undefined) return this.#readAll(level, waiter, token, options);
     if (keys.length > LIMITS.probeKeys) {
       const detail = `At level ${level} at most ${LIMITS.probeKeys} keys are read at a time`;
       return waiter.onError(token, new KvorumError('too_many_operations', detail));
@@ -333,6 +330,15 @@ export class LeaderlessKeyspace extends GroupKeyspace {
     const shortage = this.#shortage(level);
     if (shortage !== null) return waiter.onError(token, shortage);
     this.#whenSeen(options, () => this.#member.reads.read(level, probed, waiter, token), waiter, token);
+  }
+
+  /** A read without keys cannot compare versions, so it fetches all writes of as many members as its level names. */
+  #readAll(level: Level, waiter: ReadWaiter, token: number, options: ReadOptions | undefined): void {
+    const shortage = this.#shortage(level);
+    if (shortage !== null) return waiter.onError(token, shortage);
+    const member = this.#member;
+    const read = (): void => member.bounded.readAfter(requirementOf(level, member.scope), waiter, token);
+    this.#whenSeen(options, read, waiter, token);
   }
 
   #noSuchConsistency(consistency: Consistency): KvorumError {
