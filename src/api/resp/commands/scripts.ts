@@ -32,6 +32,7 @@ import { subcommandNamed } from '../metadata.js';
 import { Refusal, SYNTAX_ERROR } from '../replies.js';
 import { writeReply } from '../reply-writer.js';
 import type { Request } from '../request.js';
+import { commandDenial, deny } from '../rights.js';
 import { answerCall, callsOf } from './calls.js';
 import {
   readCommand,
@@ -305,13 +306,12 @@ export function scriptEntry(request: Request): CallRequest | null {
   return { name: 'script', args: [Buffer.from('load'), new Uint8Array(request.bytes(2))] };
 }
 
-/**
- * True for a SCRIPT FLUSH that must remove nothing, because all keyspaces share the scripts and the user may not write
- * every one. It still succeeds, as it did in earlier releases: a client only needs its own scripts to stay correct.
- */
-export function isForeignFlush({ principal, server }: Client, { args }: CallRequest): boolean {
-  if (args.length > 1 || principal.unlimited) return false;
-  return !server.router.keyspaces.every(({ name }) => principal.mayUseAll('write', name));
+/** Refuses the SCRIPT FLUSH of a user who may not write every keyspace, because all of them share the scripts. */
+export function flushRefusal(client: Client, { args }: CallRequest): Refusal | null {
+  const { principal, server } = client;
+  if (args.length > 1 || principal.unlimited) return null;
+  const mayFlush = server.router.keyspaces.every(({ name }) => principal.mayUseAll('write', name));
+  return mayFlush ? null : deny(client, commandDenial('script|flush'));
 }
 
 function isFlushMode(request: Request): boolean {
@@ -357,7 +357,8 @@ function withoutKeyspace(client: Client, request: Request): LaterCommand | null 
   const later = (run: LaterCommand['run']): LaterCommand => ({ ...SCRIPT, kind: 'later', run });
   const call = scriptEntry(request);
   if (call === null) return later(() => (out) => SCRIPT.run(client, request, out));
-  if (isForeignFlush(client, call)) return later(() => (out) => out.ok());
+  const refusal = flushRefusal(client, call);
+  if (refusal !== null) return later(() => (out) => out.error(refusal.message));
   const loaded = loadedScripts(client);
   const isLogged = !merges(keyspaceOf(client));
   if ((loaded === null && isLogged) || scriptsFailure() !== null) return null;

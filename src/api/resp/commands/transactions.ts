@@ -39,7 +39,7 @@ import { flushAllRefusal } from './cross-keyspace.js';
 import { changeQueued, hasWatchFailed, withFunctions } from './function-calls.js';
 import { answerHere } from './functions.js';
 import { readOfTransaction, refusalWithoutCalls, runsAsRead } from './read-transactions.js';
-import { isForeignFlush, replicateQueued, scriptEntry, scriptHead, withCaller } from './scripts.js';
+import { flushRefusal, replicateQueued, scriptEntry, scriptHead, withCaller } from './scripts.js';
 import { subcommandRefusal } from './subcommands.js';
 import { timeCall } from '../../../commands/queued-calls.js';
 import { QUEUED_CALLS_LEVEL } from '../../../kv/feature-level.js';
@@ -90,8 +90,7 @@ function enqueueCall(client: Client, transaction: Transaction, command: RespComm
   if (name !== 'script') return transaction.addCall(command, request, scriptHead(name, request, client), 2);
   const call = scriptEntry(request);
   if (call === null) return NOT_INSIDE;
-  if (isForeignFlush(client, call)) return transaction.addLocal(command, request, (_kept, out) => out.ok());
-  return transaction.addCall(command, request, call, request.count);
+  return flushRefusal(client, call) ?? transaction.addCall(command, request, call, request.count);
 }
 
 /** Queues a command until EXEC, or refuses it. */

@@ -68,12 +68,14 @@ t.test('SCRIPT FLUSH removes the scripts only for a user who may write every key
     const { client, expect } = await openRespSession(t, { access, keyspaces });
     await client.ask('AUTH', 'tenant', PASSWORD);
     const sha = (await client.ask('SCRIPT', 'LOAD', 'return 42')).slice(5, -2);
+    const isRefused = keyspaces.length > 1;
+    const denial = "-NOPERM User tenant has no permissions to run the 'script|flush' command\r\n";
     await expect([
-      ['SCRIPT FLUSH', '+OK\r\n'],
+      ['SCRIPT FLUSH', isRefused ? denial : '+OK\r\n'],
       ['MULTI', '+OK\r\n'],
-      ['SCRIPT FLUSH', '+QUEUED\r\n'],
-      ['EXEC', '*1\r\n+OK\r\n'],
-      [`EVALSHA ${sha} 0`, keyspaces.length > 1 ? ':42\r\n' : /^-NOSCRIPT/],
+      ['SCRIPT FLUSH', isRefused ? denial : '+QUEUED\r\n'],
+      ['EXEC', isRefused ? /^-EXECABORT/ : '*1\r\n+OK\r\n'],
+      [`EVALSHA ${sha} 0`, isRefused ? ':42\r\n' : /^-NOSCRIPT/],
     ]);
   }
 });
