@@ -8,6 +8,7 @@ import type { Clock } from '../base/clock.js';
 import { toKvorumError } from '../base/errors/error.js';
 import { PEER_CAPABILITY, peerLacks, peerSupports, type PeerVersions } from '../base/releases.js';
 import type { Scheduler } from '../base/scheduler.js';
+import type { KeyString } from '../kv/types.js';
 import { PauseRecord, type PauseOrder, type PauseReport } from './pause-record.js';
 
 /** The `method` of an ApiRequest whose body is an order, as JSON. The body of the response is the order's results. */
@@ -37,6 +38,19 @@ export type ClientOrder =
   | { readonly kind: 'unblock'; readonly id: string; readonly withError: boolean }
   | PauseOrder
   | { readonly kind: 'configure'; readonly values: readonly (readonly [name: string, value: string | null])[] };
+
+/** The committed pushes of one connection to one key. */
+export interface Push {
+  readonly keyspace: string;
+  readonly key: KeyString;
+  /** An upper bound of the number of elements. */
+  readonly supply: number;
+}
+
+/** An order about blocked clients (streams/blocking/peer-waiters.ts). */
+export type WaiterOrder =
+  | { readonly kind: 'await'; readonly hashes: readonly number[] }
+  | { readonly kind: 'serve'; readonly pushes: readonly Push[] };
 
 /** Asks a peer for its `PauseReport`. With `isMutual` the peer asks back, since only one side may have seen the link fail. */
 interface Recall {
@@ -83,6 +97,8 @@ export interface ClientOrdersOptions {
 }
 
 export class ClientOrders {
+  /** Obeys the orders about blocked clients; null until the Redis service has started. */
+  waiters: { obey(from: ReplicaId, order: WaiterOrder): Promise<void> } | null = null;
   readonly #options: ClientOrdersOptions;
   readonly #ports = new Set<ClientPort>();
   readonly #pause: PauseRecord;
@@ -105,7 +121,11 @@ export class ClientOrders {
   }
 
   get hasPeers(): boolean {
-    return (this.#options.peers?.ids().length ?? 0) > 0;
+    return this.peerIds.length > 0;
+  }
+
+  get peerIds(): readonly ReplicaId[] {
+    return this.#options.peers?.ids() ?? [];
   }
 
   /**
@@ -166,7 +186,7 @@ export class ClientOrders {
   async runEverywhere(order: ClientOrder): Promise<OrderOutcome> {
     const { peers, self } = this.#options;
     const ids = [self, ...(peers?.ids() ?? [])];
-    const answers = await Promise.all(ids.map((id) => (id === self ? this.#complete(order) : this.#ask(id, order))));
+    const answers = await Promise.all(ids.map((id) => (id === self ? this.#complete(order) : this.ask(id, order))));
     return {
       results: answers.flatMap((answer) => (typeof answer === 'string' ? [] : answer)),
       unconfirmed: ids.flatMap((replica, at) => {
@@ -179,7 +199,11 @@ export class ClientOrders {
   /** Carries out a peer's order. Resolves to the body of the response, or to the reason why there is none. */
   async serve(from: ReplicaId, body: Uint8Array): Promise<Uint8Array | string> {
     try {
-      const order = parse(body) as ClientOrder | Recall;
+      const order = parse(body) as ClientOrder | Recall | WaiterOrder;
+      if (order.kind === 'await' || order.kind === 'serve') {
+        await this.waiters?.obey(from, order);
+        return Buffer.from('[]');
+      }
       if (order.kind === 'recall' && order.isMutual) void this.#recall(from, { kind: 'recall', isMutual: false });
       const answer = order.kind === 'recall' ? this.#pause.report : await this.#complete(order);
       return typeof answer === 'string' ? answer : Buffer.from(JSON.stringify(answer));
@@ -202,7 +226,8 @@ export class ClientOrders {
     return results;
   }
 
-  async #ask(to: ReplicaId, order: ClientOrder): Promise<readonly string[] | string> {
+  /** Resolves to the results of the order at one peer, or to the reason why there are none. */
+  async ask(to: ReplicaId, order: ClientOrder | WaiterOrder): Promise<readonly string[] | string> {
     const { peers, timeoutMs } = this.#options;
     if (peers === undefined) return DOWN;
     if (peerLacks(peers.versions, to, PEER_CAPABILITY.clientOrders)) return OLDER;

@@ -11,6 +11,7 @@ import type { KeyString } from '../../kv/types.js';
 import type { ClientOrders } from '../../replica/client-orders.js';
 import type { Keyspace, Router } from '../../replica/router.js';
 import type { BlockedCalls } from '../../replica/streams/blocking/blocked-calls.js';
+import type { PeerWaiters } from '../../replica/streams/blocking/peer-waiters.js';
 import type { PubSub } from '../../replica/streams/pubsub/pubsub.js';
 import type { FlushAudit } from '../flush-audit.js';
 import type { FailedLogin } from '../logins.js';
@@ -74,6 +75,7 @@ export interface ServerView {
   /** The clock of the command TIME. */
   readonly time: RisingClock;
   readonly blockedCalls: BlockedCalls;
+  readonly peerWaiters: PeerWaiters;
   readonly settings: Settings;
   readonly lastingSettings: SettingChanges;
   readonly times: CommandTimes;

@@ -10,6 +10,7 @@ import { PROGRESS_ARGUMENTS } from '../../kv/command-fields.js';
 import type { Command, CommandResult } from '../../kv/types.js';
 import type { Keyspace, ReadOptions, ReadWaiter, WriteOptions, WriteWaiter } from '../../replica/router.js';
 import { currentConsistency } from '../../replica/routing/supply.js';
+import { AwaitedPushes, isPush } from './awaited-pushes.js';
 import { BlockingCall } from './blocking-call.js';
 import { checkKey, checkValue } from './checks.js';
 import type { Client } from './client.js';
@@ -103,6 +104,8 @@ export class DataCommands {
   #mayHaveWoken = false;
   /** The last such write, until a later write has found the woken clients served. */
   #waking: WakingWrite | null = null;
+  /** Null while no client of another replica may still have to get what the connection has pushed. */
+  #pushes: AwaitedPushes | null = null;
   /** True until the blocked clients that the connection's writes have woken are served. */
   #awaitsWoken = false;
   /** The reply slot of the last WATCH; null before the first. */
@@ -165,6 +168,7 @@ export class DataCommands {
     // A queued server command, such as INFO, can show which clients are blocked.
     if ((connection.transaction?.serverCommands ?? 0) > 0 && this.awaitsWakeUps()) return 'woken-clients';
     if (this.#waking !== null && this.#isBehindWakeUps(this.#waking, command)) return 'woken-clients';
+    if (this.#pushes !== null && this.#isBehindPeers(this.#pushes, command)) return 'woken-clients';
     return pending > pendingWrites && !this.#followsPendingReads() ? 'pending-reads' : null;
   }
 
@@ -175,6 +179,29 @@ export class DataCommands {
     if (awaited === 'reply' || (awaited === 'moves' && this.awaitsWakeUps())) return true;
     this.#waking = null;
     return false;
+  }
+
+  #isBehindPeers(pushes: AwaitedPushes, command: WriteCommand): boolean {
+    const { keyspace, replies, request, server } = this.#connection;
+    if (!pushes.hold(keyspace.name, command, request)) return false;
+    if (replies.pendingWrites > 0) return true;
+    this.#pushes = null;
+    this.#awaitsWoken = true;
+    void server.peerWaiters.serve(pushes.all).finally(() => this.#onServed());
+    return true;
+  }
+
+  #onServed(): void {
+    this.#awaitsWoken = false;
+    this.#connection.scheduleFlush();
+  }
+
+  /** Notes a push to a key for which a client of another replica waits. */
+  #notePush(command: WriteCommand): void {
+    const { keyspace, request, server } = this.#connection;
+    if (!isPush(command) || !server.peerWaiters.exist) return;
+    if (server.peerWaiters.of(keyspace.name, request.byteString(1)).length > 0)
+      (this.#pushes ??= new AwaitedPushes()).add(keyspace.name, command, request);
   }
 
   /** Notes the write that gets the next slot, if it names a key for which a client of this replica waits. */
@@ -238,10 +265,7 @@ export class DataCommands {
     const connection = this.#connection;
     if (connection.replies.pendingWrites > 0) return true;
     this.#mayHaveWoken = false;
-    this.#awaitsWoken = connection.server.blockedCalls.afterWakeUps(connection.keyspace, () => {
-      this.#awaitsWoken = false;
-      connection.scheduleFlush();
-    });
+    this.#awaitsWoken = connection.server.blockedCalls.afterWakeUps(connection.keyspace, () => this.#onServed());
     return this.#awaitsWoken;
   }
 
@@ -266,6 +290,7 @@ export class DataCommands {
       connection.replies.admittedBytes = 0;
       // A blocking command such as BLMOVE also pushes an element, which may wake other clients.
       if (spec.creates) this.#mayHaveWoken = true;
+      for (const { key } of wait.sources) connection.server.peerWaiters.announce(keyspace.name, key);
       this.#blocking = new BlockingCall(connection, command, { keyspace, spec, args, wait, consistency }, nowMs);
     }
     return null;
@@ -319,6 +344,7 @@ export class DataCommands {
       (server.redirects ? redirection(connection, [request.byteString(1)]) : null) ?? writeRefusal(connection);
     if (refusal !== null) return replies.refuse(command, refusal, nowMs);
     if (blockedCalls.size > 0) this.#noteWaking(command, [request.byteString(1)]);
+    this.#notePush(command);
     const { name } = command;
     const token = replies.open(command, LIGHT_PLAN, nowMs);
     if (keyspace.call?.(name, request, connection, token) === true) return;
@@ -415,6 +441,7 @@ export class DataCommands {
       return;
     }
     this.#noteWaking(command, keys);
+    this.#notePush(command);
     const kept: PendingPlan = { answer: plan.answer, oldValueKey: plan.oldValueKey };
     const token = replies.open(command, kept, nowMs);
     const given = command.coversShard === true ? ownPartitions(connection.server, keyspace) : optionsOf(keyspace);

@@ -14,6 +14,7 @@ import { PARKED_MS_MAX } from '../../replica/groups/common/parked.js';
 import type { KeyString } from '../../kv/types.js';
 import type { Keyspace, Router } from '../../replica/router.js';
 import { BlockedCalls } from '../../replica/streams/blocking/blocked-calls.js';
+import { PeerWaiters } from '../../replica/streams/blocking/peer-waiters.js';
 import { PubSub } from '../../replica/streams/pubsub/pubsub.js';
 import { FlushAudit } from '../flush-audit.js';
 import { failedLogins, type FailedLogin } from '../logins.js';
@@ -115,6 +116,7 @@ export class RespService implements ConnectionHost, ClientPort {
   readonly yieldedSlots: YieldedSlots;
   readonly pause = new Pause((isPaused) => this.blockedCalls.setPaused(isPaused));
   readonly orders: ClientOrders;
+  readonly peerWaiters: PeerWaiters;
   readonly watched = new WatchedKeys();
   readonly keyCounts = new KeyCounts(this);
   readonly infoSamples = new InfoSamples(usedMemoryBytes());
@@ -156,6 +158,13 @@ export class RespService implements ConnectionHost, ClientPort {
     this.orders =
       router.clientOrders ?? new ClientOrders({ self: router.self, clock, scheduler, timeoutMs: downAfterMs });
     this.#stopObeying = this.orders.attach(this);
+    const { blockedCalls: calls, orders } = this;
+    orders.waiters = this.peerWaiters = new PeerWaiters({
+      calls,
+      scheduler,
+      orders,
+      keyspace: (name) => router.keyspace(name),
+    });
     const connections = options.connectionsMax ?? RESP_LIMITS.connections;
     this.limits = { ...RESP_LIMITS, connections, ...options.limits };
     this.scanLimits = { ...PROTOCOL_LIMITS, lineBytesMax: this.limits.inlineBytes, authenticated: true };
@@ -373,6 +382,7 @@ export class RespService implements ConnectionHost, ClientPort {
     this.notifications.stop();
     this.sentinel.stop();
     this.blockedCalls.close();
+    this.peerWaiters.close();
     this.pause.end();
   }
 }

@@ -40,6 +40,40 @@ for (const [kind, topology] of Object.entries(ORDERED_KINDS)) {
   });
 }
 
+const REMOTE_PIPELINES: readonly (readonly [blocked: string, pipeline: readonly string[], served: string])[] = [
+  ['BLPOP k 1', ['RPUSH k a', 'DEL k'], '*2 k a'],
+  ['BLPOP k 1', ['RPUSH k a', 'RPUSH k2 b', 'SET other 1', 'LTRIM k 1 0'], '*2 k a'],
+  ['BLPOP k 1', ['LPUSH k a', 'MULTI', 'DEL k', 'EXEC'], '*2 k a'],
+  ['BLPOP k 1', ['RPUSH k a', "EVAL redis.call('DEL','k') 1 k"], '*2 k a'],
+  ['BZPOPMIN k 1', ['ZADD k 2 a 1 b', 'FLUSHDB'], '*3 k b 1'],
+];
+
+for (const kind of ['raft', 'placed'] as const) {
+  t.test(`a client that is blocked at another replica is served before the write behind a push: ${kind}`, async (t) => {
+    const cluster = await startScriptCluster(t, { topology: ORDERED_KINDS[kind] });
+    const clients = cluster.running.map((node) => new ScriptClient(node));
+    for (const [at, waiter] of clients.entries()) {
+      const pusher = assertDefined(clients.at(at - 1), 'a cluster has several replicas');
+      for (const [blocked, pipeline, served] of REMOTE_PIPELINES) {
+        const waiting = waiter.ask(blocked);
+        await cluster.sleep(100);
+        await pusher.all(...pipeline);
+        t.equal(await waiting, served, `${pipeline.join('; ')} for replica ${at}`);
+      }
+    }
+  });
+}
+
+t.test('a client that has been blocked at another replica for long is still served first', async (t) => {
+  const cluster = await startScriptCluster(t, {});
+  const [waiter, pusher] = [new ScriptClient(cluster.node('n2')), new ScriptClient(cluster.node('n3'))];
+  const reading = new ScriptClient(cluster.node('n1')).ask('XREAD BLOCK 20000 STREAMS s $');
+  const waiting = waiter.ask('BLPOP k 20');
+  await cluster.sleep(12_000);
+  t.strictSame(await pusher.all('RPUSH k a', 'DEL k', 'XADD s 1-1 f v', 'DEL s'), [':1', ':0', '1-1', ':1']);
+  t.strictSame([await waiting, await reading], ['*2 k a', '*1 *2 s *1 *2 1-1 *2 f v']);
+});
+
 t.test('a blocked reader of a stream gets the entry that a pipeline deletes again', async (t) => {
   const cluster = await startScriptCluster(t, {});
   for (const node of cluster.running) {

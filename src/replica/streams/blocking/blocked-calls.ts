@@ -105,6 +105,16 @@ export class BlockedCalls {
     return this.#keyspaces.get(keyspace)?.serveBehind(write) ?? null;
   }
 
+  /** The keys for which calls wait. */
+  *awaitedKeys(): Generator<readonly [Keyspace, KeyString]> {
+    for (const [keyspace, queues] of this.#keyspaces) for (const key of queues.keys) yield [keyspace, key];
+  }
+
+  /** Resolves once the calls that wait for the key have had their turn at a committed push of another replica's client. */
+  async servePushed(keyspace: Keyspace, key: KeyString, supply: number): Promise<void> {
+    await this.#keyspaces.get(keyspace)?.servePushed(key, supply);
+  }
+
   /** True while a woken move is in flight, whose push may wake further calls. */
   isMoving(keyspace: Keyspace): boolean {
     return this.#keyspaces.get(keyspace)?.wakeUps.isMoving === true;

@@ -4,6 +4,7 @@ import type { Source } from '../../../commands/wait.js';
 import type { KeyString } from '../../../kv/types.js';
 import { notLeader } from '../../groups/ordered/not-leader.js';
 import type { Keyspace } from '../../router.js';
+import { currentConsistency } from '../../routing/supply.js';
 import { BlockedCall, type CallHost } from './blocked-call.js';
 import type { Runtime } from './runtime.js';
 import { WaitQueue, type Queued } from './wait-queue.js';
@@ -51,6 +52,10 @@ export class KeyspaceQueues implements CallHost {
     return this.#queues.size === 0;
   }
 
+  get keys(): Iterable<KeyString> {
+    return this.#keys.keys();
+  }
+
   has(key: KeyString): boolean {
     return this.#keys.has(key);
   }
@@ -69,6 +74,32 @@ export class KeyspaceQueues implements CallHost {
       }
     }
     return unserved.has('takers') ? 'takers' : unserved.has('readers') ? 'readers' : null;
+  }
+
+  /** See BlockedCalls.servePushed. */
+  async servePushed(key: KeyString, supply: number): Promise<void> {
+    const [queue] = this.#keys.get(key) ?? [];
+    if (queue === undefined) return;
+    // Applying the push serves a local queue.
+    if (!queue.isRemote) await this.#catchUp(queue.group);
+    // An attempt in flight may precede the push in the log, so its call is offered the supply afterwards.
+    await this.#wakeUpsEnded();
+    this.serveBehind({ keys: [key], supply, isPending: false });
+    await this.#wakeUpsEnded();
+  }
+
+  /** Resolves in the turn after the local member has applied all that is committed, or has failed to. */
+  #catchUp(group: Keyspace): Promise<void> {
+    return new Promise((resolve) => {
+      const done = (): void => this.runtime.scheduler.nextTurn(resolve);
+      group.read(currentConsistency(group), { onReadable: done, onError: done }, 0);
+    });
+  }
+
+  #wakeUpsEnded(): Promise<void> {
+    return new Promise((resolve) => {
+      if (!this.wakeUps.after(resolve)) resolve();
+    });
   }
 
   queueOf(spec: CallSpec, source: Source): WaitQueue {
