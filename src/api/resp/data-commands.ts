@@ -384,7 +384,7 @@ export class DataCommands {
       ...(range && { range, keysOnly: true }),
       ...this.sessionIn(keyspace)?.request(keys.length > 0 ? keys : undefined).options,
     };
-    keyspace.read(keyspace.can.order || keys.length > 0 ? consistency : 'one', waiter, token, scope);
+    keyspace.read(consistency, waiter, token, scope);
   }
 
   /** Orders a read after the connection's pending writes. Returns false if the keyspace cannot do that now. */
