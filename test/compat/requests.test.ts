@@ -111,6 +111,7 @@ t.test('names that ask for something that would not happen are refused, and noth
     ['POST', '/txn', { if: [{ key: 'z', value: '1', op: '!=' }], then: [put] }],
     ['POST', '/txn', { then: [put], otherwise: [put] }],
     ['POST', '/admin/keyspaces', { name: 'k', engine: 'lww' }],
+    ['POST', '/admin/keyspaces', { name: 'k', options: {}, database: 20 }],
     ['POST', '/admin/tokens', { user: 'u', expires: '90d' }],
     ['POST', '/admin/tokens', { user: 'u', role: 'read' }],
     ['POST', '/admin/users', { name: 'u', roles: ['write'] }],

@@ -167,7 +167,12 @@ const INTENTS: readonly Intent[] = [
   { names: /^(?:roles?|key|prefix|partitions?|into)$/, applies: ({ known }) => known.length === 0 },
   synonyms('write_quorum', /^(?:w|quorum)$/),
   synonyms('promote', /^(?:(?:is)?learner|voter)$/),
-  synonyms('options', /^(?:engine|partitions|replicas|replicationfactor|conflicts|writequorum|reads|leader)$/),
+  {
+    names:
+      /^(?:engine|partitions|replicas|replicationfactor|conflicts|writequorum|reads|writes|leader|database|maxbytes|eviction)$/,
+    field: 'options',
+    applies: beside('options'),
+  },
   synonyms('role', /^(?:grants?|permissions?|admin)$/),
   synonyms('password', /^(?:pass|passwd|pwd)$/),
   { names: /^(?:disabled|readonly)$/, applies: (place, value) => beside('role', 'label')(place) && !isOff(value) },
