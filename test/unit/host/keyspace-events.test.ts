@@ -91,6 +91,7 @@ t.test('the followers send the events that a failed leader has not sent, but not
   const leader = await cluster.leader(group);
   const others = cluster.running.filter((node) => node !== leader);
   const early = await Promise.all(others.map((node) => subscribe(node, '__keyspace@0__:*')));
+  await cluster.sleep(20); // The age of a copy is exact only to the millisecond, so a subscription of the same one may count as later.
   leader.transport.publish = () => undefined;
   await new ScriptClient(leader).all('SET a 1', 'INCR a');
   await cluster.stop(leader.id);
