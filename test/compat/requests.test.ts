@@ -42,7 +42,10 @@ t.test('what was read can be sent back', async (t) => {
     const url = `/keyspaces/${keyspace}/kv/echo`;
     await app.ask('PUT', `${url}?ttl_ms=60000`, { body: 'x' });
     const { json } = await app.ask('GET', url);
-    t.equal((await app.ask('PUT', url, { body: json })).status, 200, keyspace);
+    t.equal((await app.ask('PUT', url, { body: json })).status, 400, `${keyspace} would lose the expiry`);
+    await app.ask('PUT', url, { body: 'x' });
+    const { json: lasting } = await app.ask('GET', url);
+    t.equal((await app.ask('PUT', url, { body: lasting })).status, 200, keyspace);
   }
   const { json: found } = await app.ask('POST', '/kv/mget', { body: { keys: ['echo'] } });
   t.equal((await app.ask('POST', '/kv/mput', { body: found })).status, 200, 'mget to mput');

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import t from 'tap';
 import { createPrng } from '../../../../src/base/prng.js';
-import { FORMAT_LEVEL, MERGE_LEVEL } from '../../../../src/kv/feature-level.js';
+import { COMPARISONS_LEVEL, FORMAT_LEVEL, MERGE_LEVEL } from '../../../../src/kv/feature-level.js';
 import { executionOf } from '../../../../src/lab/sim/checks/leaderless/truth.js';
 import { describeKey, describeValue } from '../../../../src/lab/sim/checks/merging/describe.js';
 import { MergeHistory } from '../../../../src/lab/sim/checks/merging/history.js';
@@ -24,9 +24,16 @@ function check(seed: number): number {
   const run = (member: Member, commands: readonly MergeCommand[]): void => {
     const { kv, origin } = member;
     const [seen, counter] = [new Map(kv.vector), kv.counter + 1];
-    member.run(
-      ...commands.map((each) => (each.calls ? { ...each, calls: { ...each.calls, level: FORMAT_LEVEL } } : each)),
+    const leveled = commands.map((each) =>
+      each.calls ? { ...each, calls: { ...each.calls, level: FORMAT_LEVEL } } : each,
     );
+    try {
+      member.run(...leveled);
+    } catch (error) {
+      // A refused batch is not logged, so the history goes on without it.
+      if (member.level < COMPARISONS_LEVEL && String(error).includes('GT or LT merges from feature level')) return;
+      throw error;
+    }
     const dot = { origin, seq: kv.vector.get(origin) ?? 0 };
     const { payload, wallMs: nowMs } = group.batches.at(-1) ?? assert.fail();
     history.add({
