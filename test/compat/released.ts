@@ -59,8 +59,11 @@ TESTS.set('metrics keep their names, types and labels', async (t, from) => {
   }
 });
 
-/** The defaults of limits that have risen, which refuses nothing that a release accepted. */
-const RAISED: Readonly<Record<string, number>> = {
+/** The defaults that have changed: limits that have risen, and the settings whose upgrade step is in the changelog of 0.10. */
+const CHANGED: Readonly<Record<string, boolean | number>> = {
+  'api.redisStandalone': true,
+  'keyspaces.*.boundScripts': true,
+  'repair.auto': true,
   'limits.keyBytes': LIMITS.keyBytes,
   'limits.valueBytes': LIMITS.valueBytes,
 };
@@ -72,7 +75,7 @@ TESTS.set('options keep their names, units and defaults', async (t, from) => {
     const { kind, unit } = option as { kind?: string; unit?: string };
     t.hasStrict(
       now,
-      { ...(kind && { kind }), ...(unit && { unit }), default: RAISED[option.path] ?? option.default },
+      { ...(kind && { kind }), ...(unit && { unit }), default: CHANGED[option.path] ?? option.default },
       option.path,
     );
   }
@@ -89,7 +92,17 @@ TESTS.set('topology files are read as before', async (t, from) => {
     const text = readFileSync(file, 'utf8');
     const raised = (['keyBytes', 'valueBytes'] as const).filter((name) => !text.includes(name));
     const limits = { ...topology.limits, ...Object.fromEntries(raised.map((name) => [name, LIMITS[name]])) };
-    t.hasStrict(kvorum.loadTopology({ file }).topology, { ...topology, limits }, file.slice(configs.length));
+    // No example states `reads: leader`, which was the default of semisync.
+    const keyspaces = topology.keyspaces.map((each) => (each.reads === 'leader' ? { ...each, reads: 'strong' } : each));
+    const changed = {
+      api: { ...topology.api, ...('redisStandalone' in topology.api && { redisStandalone: true }) },
+      ...('repair' in topology && { repair: { ...topology.repair, auto: true } }),
+    };
+    t.hasStrict(
+      kvorum.loadTopology({ file }).topology,
+      { ...topology, limits, keyspaces, ...changed },
+      file.slice(configs.length),
+    );
   }
 });
 
@@ -100,14 +113,22 @@ function flagsOf(cli: string): ReadonlyMap<string, readonly string[]> {
   return new Map(JSON.parse(flags) as [string, string[]][]);
 }
 
+const ON_BY_DEFAULT = ['--api-redis-standalone', '--repair-auto'];
+
 TESTS.set('commands keep their flags', async (t, from) => {
   const now = flagsOf(CURRENT_CLI);
   const before = flagsOf(from.cli);
   t.ok(before.size > 20, `${before.size} commands`);
   for (const [command, flags] of before) {
-    const missing = flags.filter((flag) => now.get(command)?.includes(flag) !== true);
+    // The help shows only the negation of an option that is on by default. `config check` below takes such flags.
+    const isListed = (flag: string): boolean => now.get(command)?.includes(flag) === true;
+    const missing = flags.filter(
+      (flag) => !isListed(flag) && !(ON_BY_DEFAULT.includes(flag) && isListed(`--no-${flag.slice(2)}`)),
+    );
     t.strictSame(missing, [], `kvorum ${command}`);
   }
+  const check = [CURRENT_CLI, 'config', 'check', join(from.folder, 'configs/local.yaml'), ...ON_BY_DEFAULT];
+  t.doesNotThrow(() => execFileSync(process.execPath, check, { stdio: 'pipe' }));
 });
 
 type Paths = Readonly<Record<string, Readonly<Record<string, unknown>>>>;

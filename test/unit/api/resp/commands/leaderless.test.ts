@@ -117,7 +117,7 @@ t.test('a refusal names only keyspaces that can do it', async (t) => {
   t.equal(router.defaultKeyspace.store.size, 0);
 });
 
-t.test('levels above one need keys; commands without keys report the state of this replica', async (t) => {
+t.test('commands with and without keys read at the level of the keyspace', async (t) => {
   const { expect, router } = await openRespSession(t, { leaderless: true });
   router.likes.defaultConsistency = 'quorum';
   await expect([
@@ -129,7 +129,7 @@ t.test('levels above one need keys; commands without keys report the state of th
   t.strictSame(router.likes.asked, [
     { what: 'read quorum', options: { keys: ['a', 'b'] } },
     { what: 'read quorum', options: { keys: ['c'] } },
-    { what: 'read one', options: undefined },
+    { what: 'read quorum', options: undefined },
   ]);
 });
 
