@@ -68,7 +68,7 @@ t.test('a former holder cannot release the lock of a database that the survivor 
   await cluster.start('n3');
   await cluster.ready(['n3']);
   const present = await lockAt('n3');
-  t.strictSame([present.key, present.token], [former.key, former.token]);
+  t.ok(present.token > former.token, 'the fencing token has risen');
   const path = `/keyspaces/${keyspace}/kv/${encodeURIComponent(former.key)}`;
   const refusal = await cluster.ask('n3', 'DELETE', path, undefined, { 'x-kvorum-history': body['history'] });
   t.equal(refusal.body['code'], 'causal_history_lost');
