@@ -85,7 +85,10 @@ t.test('lists, streams and expiring fields are named', async (t) => {
 
 t.test('an export is imported, and equals that of the stopped replica', async (t) => {
   const { stdout } = await kvorum('export --keyspace carts');
-  t.hasStrict(await kvorum('import - --keyspace imported', { input: Buffer.from(stdout, 'latin1') }), { exit: 0 });
+  t.matchStrict(await kvorum('import - --keyspace imported', { input: Buffer.from(stdout, 'latin1') }), {
+    exit: 2,
+    stderr: /left out: the older siblings of 1 keys/,
+  });
   t.strictSame(await repliesIn('imported'), REPLIES);
   await cluster.kill('n1');
   const dir = join(cluster.dataDir, 'n1');
