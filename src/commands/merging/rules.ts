@@ -79,7 +79,7 @@ function refusedOption(name: string, args: Arguments): string | null {
         .find((option) => option === 'nx' || option === 'xx')
         ?.toUpperCase() ?? null
     );
-  // Of concurrent deadlines the latest wins, which is the opposite of LT.
+  // The latest of concurrent deadlines wins, which is the opposite of LT.
   if (EXPIRES.has(name)) return args.slice(2).some((option) => wordOf(option) === 'lt') ? 'LT' : null;
   const options = setOptionsOf(name, args);
   if (options === null) return null;

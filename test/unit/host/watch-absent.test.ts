@@ -18,7 +18,7 @@ t.test('EXEC at a follower that is behind notices a key that was created and del
   t.equal(await watcher.ask('WATCH k', 'MULTI', 'SET n 1', 'EXEC'), '*1 +OK');
 });
 
-/** What another client does between WATCH and EXEC, and whether Redis then aborts the transaction. */
+/** The commands of another client between WATCH and EXEC, and whether Redis then aborts the transaction. */
 const CHANGES: readonly (readonly [before: string, commands: readonly string[], aborts: boolean])[] = [
   ['DEL k', ['SET k 1', 'DEL k'], true],
   ['DEL k', ['MULTI', 'SET k 1', 'DEL k', 'EXEC'], true],

@@ -51,7 +51,7 @@ function violationText(violation: Violation): string {
   return `replicas${where} hold from ${violation.least} to ${violation.most} partitions`;
 }
 
-/** What the plan means for the write quorum of a `semisync` keyspace. Draining a whole region drops copies, and violates no rule. */
+/** The effect of the plan on the write quorum of a `semisync` keyspace. Draining a whole region drops copies, and violates no rule. */
 function quorumTexts(router: Router, { keyspace: name, load, moves }: KeyspacePlan): readonly string[] {
   const keyspace = router.keyspace(name);
   if (keyspace?.can.writeQuorum !== true || moves.every(({ to }) => to !== null)) return [];

@@ -9,7 +9,7 @@ export const BACKLOG_MS = 30_000;
 /** The cost of all kept entries: a second of messages at the highest rate, while a leader is only milliseconds behind. */
 const BACKLOG_BYTES = 8 * 1024 * 1024;
 const ENTRY_BYTES = 400;
-/** What a message takes in a peer's send queue besides its channel and payload. */
+/** The bytes that a message takes in a peer's send queue besides its channel and payload. */
 const MESSAGE_BYTES = 80;
 /**
  * How far an age may be wrong because clocks differ. While the leader lives, a copy is given this benefit: the copy may

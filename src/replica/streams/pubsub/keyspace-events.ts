@@ -15,7 +15,7 @@ const PIECE_BYTES = 64 * 1024;
 
 const MISSED: KeyEvent = { type: 'm', name: 'keymiss' };
 
-/** What the Redis service knows about keyspace events. */
+/** The Redis service's knowledge of keyspace events. */
 export interface EventSettings {
   /** The value of notify-keyspace-events. */
   readonly flags: string;
