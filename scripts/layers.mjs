@@ -19,7 +19,7 @@ const ROWS = [
   { 'commands/': { pure: true } },
   { 'state-machine/': { pure: true } },
   { 'wire/': {}, 'config/': {} },
-  { 'backup/': {}, 'tls/': {} },
+  { 'transfer/backup/format/': {}, 'tls/': {} },
   { 'storage/': {}, 'transport/': {}, 'cluster/': {} },
   { 'replica/accounts/': {}, 'replica/disks/': {} },
   { 'replica/*': {} },
@@ -28,9 +28,9 @@ const ROWS = [
   { 'replica/routing/': {} },
   { 'replica/streams/': { never: ['replica/control/'] }, 'replica/loop/': {} },
   { 'client/': {} },
-  { 'observe/': {}, 'importer/': {}, 'archive/': { never: ['client/'] } },
+  { 'observe/': {}, 'transfer/import/applier/': {}, 'transfer/archive/*': { never: ['client/'] } },
   { 'api/': {} },
-  { 'host/': {} },
+  { 'host/': {}, 'transfer/': {} },
   {
     // The history checker judges all other code, so it shares none.
     'lab/check/': { only: ['../native-like/', 'base/'] },

@@ -7,8 +7,8 @@
  *     batch := f64 time | u32 bytes of the payload | payload
  */
 import { Buffer } from 'node:buffer';
-import type { Break, LoggedBatch, LogPage, PartitionSnapshot } from '../archive/source.js';
-import { damaged, FRAME, FrameDecoder, sealFrame, sealJson } from '../backup/frames.js';
+import type { Break, LoggedBatch, LogPage, PartitionSnapshot } from '../transfer/archive/source.js';
+import { damaged, FRAME, FrameDecoder, sealFrame, sealJson } from '../transfer/backup/format/frames.js';
 
 const BATCH_HEAD_BYTES = 12;
 const END = sealFrame(FRAME.partEnd, new Uint8Array(0));

@@ -4,7 +4,7 @@
  */
 import { Buffer } from 'node:buffer';
 import { createHash } from 'node:crypto';
-import { CLAIM_MS, DELETION_RECORD, type Report, type Verdict } from '../archive/source.js';
+import { CLAIM_MS, DELETION_RECORD, type Report, type Verdict } from '../transfer/archive/source.js';
 import { KvorumError } from '../base/errors/error.js';
 import type { KvReader, Operation } from '../kv/types.js';
 import { ARCHIVE_PREFIX } from '../replica/control/metadata/archive-notes.js';

@@ -8,8 +8,8 @@ import {
   type Cursor,
   type LogPage,
   type PartitionSnapshot,
-} from '../archive/source.js';
-import type { SavedLibrary } from '../backup/documents.js';
+} from '../transfer/archive/source.js';
+import type { SavedLibrary } from '../transfer/backup/format/documents.js';
 import { KvorumError } from '../base/errors/error.js';
 import { decodeBatch } from '../kv/batch-reader.js';
 import { lagMsOf, lagOf, timeOf } from '../kv/batch-time.js';

@@ -1,7 +1,7 @@
 /** The settings of the cluster that backups and archives hold. */
 import { createHash } from 'node:crypto';
-import { savedUser } from '../backup/access.js';
-import { optionsOf, type ClusterSettings, type SavedKeyspace } from '../backup/settings.js';
+import { savedUser } from '../transfer/backup/format/access.js';
+import { optionsOf, type ClusterSettings, type SavedKeyspace } from '../transfer/backup/format/settings.js';
 import { ACL_RULES_LEVEL, DENIALS_LEVEL } from '../kv/feature-level.js';
 import { historyText } from '../replica/routing/position/text.js';
 import type { Keyspace, Router } from '../replica/router.js';

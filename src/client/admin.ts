@@ -1,8 +1,8 @@
 import { Buffer } from 'node:buffer';
 import { json } from 'node:stream/consumers';
-import type { SavedUsers } from '../backup/access.js';
-import type { MoveActivity } from '../backup/documents.js';
-import type { ClusterSettings } from '../backup/settings.js';
+import type { SavedUsers } from '../transfer/backup/format/access.js';
+import type { MoveActivity } from '../transfer/backup/format/documents.js';
+import type { ClusterSettings } from '../transfer/backup/format/settings.js';
 import { isKvorumError, KvorumError } from '../base/errors/error.js';
 import type { Body } from './answers.js';
 import { percentEncode, toBytes } from './bytes.js';
@@ -173,7 +173,7 @@ export class AdminClient {
 
   /**
    * Streams one replica's copy of a keyspace, or of one partition (`orders/3`), as a part of a backup file
-   * (src/backup/FORMAT.md), with backpressure. With the `since` and `history` of an earlier backup, only changed keys are
+   * (src/transfer/backup/FORMAT.md), with backpressure. With the `since` and `history` of an earlier backup, only changed keys are
    * sent.
    */
   async openBackup(keyspace: string, options: BackupOptions = {}): Promise<AsyncIterable<Uint8Array>> {
@@ -216,7 +216,7 @@ export class AdminClient {
     return { collections: collections === true, expiringFields: expiringFields === true, longKeys: longKeys === true };
   }
 
-  /** Reports the MOVE commands out of a keyspace, or out of one partition (src/backup/FORMAT.md#moves). */
+  /** Reports the MOVE commands out of a keyspace, or out of one partition (src/transfer/backup/FORMAT.md#moves). */
   async moveActivity(keyspace: string, options: CallOptions = {}): Promise<MoveActivity> {
     checkOptions('moveActivity', options, CALL);
     return (await json(await this.requests.open(`/admin/backup/moves${query({ keyspace })}`, options))) as MoveActivity;

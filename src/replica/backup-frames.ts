@@ -1,7 +1,7 @@
-import type { PartHead } from '../backup/documents.js';
-import { FRAME, ITEMS_BYTES, sealFrame, sealJson } from '../backup/frames.js';
-import { ItemWriter } from '../backup/items.js';
-import { checksumOf, KeyWriter } from '../backup/key-digest.js';
+import type { PartHead } from '../transfer/backup/format/documents.js';
+import { FRAME, ITEMS_BYTES, sealFrame, sealJson } from '../transfer/backup/format/frames.js';
+import { ItemWriter } from '../transfer/backup/format/items.js';
+import { checksumOf, KeyWriter } from '../transfer/backup/format/key-digest.js';
 import type { StateCopy } from './group-admin.js';
 
 type Moving = ReturnType<NonNullable<StateCopy['moving']>>;

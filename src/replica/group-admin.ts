@@ -1,5 +1,5 @@
-import type { MovingKey } from '../backup/documents.js';
-import type { BackupItem } from '../backup/items.js';
+import type { MovingKey } from '../transfer/backup/format/documents.js';
+import type { BackupItem } from '../transfer/backup/format/items.js';
 import type { GroupId, LogIndex, ReplicaId, Revision, Term } from '../base/brand.js';
 import type { EngineStatus } from '../engines/engine.js';
 import type { Entry } from '../engines/entry.js';

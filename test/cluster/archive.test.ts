@@ -1,8 +1,8 @@
 import { cpSync, readdirSync, rmSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
-import type { Overview } from '../../src/cli/transfer/archive/overview.js';
-import { clusterSource } from '../../src/cli/transfer/archive/cluster-source.js';
+import type { Overview } from '../../src/cli/output/archive-overview.js';
+import { clusterSource } from '../../src/transfer/archive/cluster/cluster-source.js';
 import { connect } from '../../src/client/client.js';
 import type { Cluster } from '../../src/host/cluster.js';
 import { run, Server, type Outcome } from '../cli/program.js';

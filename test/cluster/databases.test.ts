@@ -2,7 +2,7 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { ItemWriter } from '../../src/backup/items.js';
+import { ItemWriter } from '../../src/transfer/backup/format/items.js';
 import { ChunkBuilder } from '../../src/kv/collections/chunk.js';
 import { run } from '../cli/program.js';
 import { numbersAt, start } from '../fixtures/database-cluster.js';

@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import type { Redis } from 'ioredis';
 import t, { type Test } from 'tap';
-import { parseInfo } from '../../src/cli/transfer/redis.js';
+import { parseInfo } from '../../src/transfer/shared/redis.js';
 import { run } from '../cli/program.js';
 import { startRedis8, startRedisServer, startReferenceRedis, startValkeyServer } from '../fixtures/redis-server.js';
 import { retryUntil } from '../fixtures/until.js';

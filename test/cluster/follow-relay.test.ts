@@ -1,6 +1,6 @@
 import type { Redis } from 'ioredis';
 import t, { type Test } from 'tap';
-import { parseInfo } from '../../src/cli/transfer/redis.js';
+import { parseInfo } from '../../src/transfer/shared/redis.js';
 import { startRedis8, startReferenceRedis, startValkeyServer } from '../fixtures/redis-server.js';
 import { retryUntil } from '../fixtures/until.js';
 import { AT_ONCE, failure, inSync, moveFrom, say, sourceOf } from './following.js';

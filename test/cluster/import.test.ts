@@ -1,7 +1,7 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { chosenKeyspace, copyKeyspace } from '../../src/cli/transfer/keyspace-copy.js';
+import { chosenKeyspace, copyKeyspace } from '../../src/transfer/shared/cluster/keyspace-copy.js';
 import { run, type RunOptions, type Outcome } from '../cli/program.js';
 import { containing, exactly } from '../fixtures/patterns.js';
 import { startRedisCluster } from '../fixtures/redis-cluster.js';

@@ -1,9 +1,9 @@
 import { closeSync, openSync, statSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { ChunkCutter } from '../../src/backup/chunks.js';
-import { Findings } from '../../src/cli/transfer/findings.js';
-import { RdbOutput } from '../../src/cli/transfer/redis-files/rdb-output.js';
+import { ChunkCutter } from '../../src/transfer/backup/format/chunks.js';
+import { Findings } from '../../src/transfer/shared/findings.js';
+import { RdbOutput } from '../../src/transfer/export/rdb-output.js';
 import { run } from '../cli/program.js';
 import { containing } from '../fixtures/patterns.js';
 import { RawClient } from '../fixtures/resp-wire.js';

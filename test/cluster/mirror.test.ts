@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import pg from 'pg';
 import t, { type Test } from 'tap';
-import { feedSource, MirrorFeed } from '../../src/cli/transfer/mirror-feed.js';
+import { feedSource, MirrorFeed } from '../../src/transfer/mirror/mirror-feed.js';
 import { connect, type KvorumClient } from '../../src/client/client.js';
 import { putEach } from '../fixtures/put-each.js';
 import { retryUntil } from '../fixtures/until.js';

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { ItemWriter } from '../../src/backup/items.js';
+import { ItemWriter } from '../../src/transfer/backup/format/items.js';
 import { connect, type KvorumClient } from '../../src/client/client.js';
 import type { Cluster } from '../../src/host/cluster.js';
 import { run } from '../cli/program.js';

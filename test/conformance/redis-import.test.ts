@@ -1,10 +1,10 @@
 import t, { type Test } from 'tap';
-import type { BackupItem } from '../../src/backup/items.js';
-import { Findings } from '../../src/cli/transfer/findings.js';
-import { Targets } from '../../src/cli/transfer/import-targets.js';
-import { Progress } from '../../src/cli/transfer/progress.js';
-import { redisAddress } from '../../src/cli/transfer/redis.js';
-import { redisSource } from '../../src/cli/transfer/redis-source.js';
+import type { BackupItem } from '../../src/transfer/backup/format/items.js';
+import { Findings } from '../../src/transfer/shared/findings.js';
+import { Targets } from '../../src/transfer/import/import-targets.js';
+import { Progress } from '../../src/transfer/shared/progress.js';
+import { redisAddress } from '../../src/transfer/shared/redis.js';
+import { redisSource } from '../../src/transfer/import/redis/redis-source.js';
 import type { KvorumClient } from '../../src/client/client.js';
 import { loadCall } from '../../src/commands/chunks.js';
 import { SUPPORTED_LEVEL } from '../../src/state-machine/supported-level.js';

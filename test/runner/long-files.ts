@@ -160,7 +160,7 @@ export const LONG_FILES: readonly string[] = [
   'sim/tracking',
   'sim/woken-machine',
   'unit/api/resp/commands/scripts',
-  'unit/cli/archive/s3-servers',
+  'unit/transfer/archive/s3-servers',
   'unit/client/ranges',
   'unit/client/watch-placed',
   'unit/commands/progress',

@@ -29,7 +29,7 @@ t.test('each test file runs once in CI, or in the gate or the search', async (t)
 });
 
 t.test('the quick tier has the whole systems, and no file that is slow or needs another program', async (t) => {
-  const names = ['sim/smoke', 'cluster/smoke', 'lint', 'compat/pinned/replay', 'unit/cli/redis-usage'];
+  const names = ['sim/smoke', 'cluster/smoke', 'lint', 'compat/pinned/replay', 'unit/transfer/import/redis-usage'];
   t.strictSame(
     names.map((name) => tierOf(`${name}.test.js`)),
     ['quick', 'quick', 'system', 'system', 'system'],

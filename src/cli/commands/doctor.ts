@@ -6,7 +6,7 @@ import type { Status } from '../../client/status.js';
 import { faultsAmong, findingsOf, type Examined, type Finding } from '../../observe/findings.js';
 import { printJson } from '../output/json.js';
 import { printTable } from '../output/table.js';
-import { keyspacesMarkedBy05, UNFINISHED_05 } from '../transfer/follow/legacy/marks.js';
+import { keyspacesMarkedBy05, UNFINISHED_05 } from '../../transfer/import/follow/legacy/marks.js';
 import { clientCommand, clientOf, nodesIn, wantsJson } from './client-command.js';
 import { learnMembers } from './learn-members.js';
 

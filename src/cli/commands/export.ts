@@ -6,7 +6,7 @@ import { systemClock } from '../../base/clock.js';
 import { partitionOf } from '../../base/hash-slot.js';
 import { KvorumError } from '../../base/errors/error.js';
 import { assertDefined } from '../../base/assert.js';
-import { beginsKey, type BackupItem } from '../../backup/items.js';
+import { beginsKey, type BackupItem } from '../../transfer/backup/format/items.js';
 import { readCollection } from '../../commands/read.js';
 import type { Collection } from '../../kv/collections/collection.js';
 import { chunksOf } from '../../kv/collections/chunk-copy.js';
@@ -20,17 +20,17 @@ import {
 } from '../../replica/control/offline/survivor-groups.js';
 import { SYSTEM_GROUP } from '../../replica/control/metadata/records.js';
 import { visible } from '../output/visible.js';
-import { atOption, isArchive, refuseTime, withSources } from '../transfer/archive/archived-backup.js';
-import { LIST_UNCONFIRMED, settingsOf } from '../transfer/take-backup.js';
+import { atOption, isArchive, refuseTime, withSources } from '../../transfer/archive/cluster/archived-backup.js';
+import { LIST_UNCONFIRMED, settingsOf } from '../../transfer/backup/take-backup.js';
 import type { KvorumClient } from '../../client/client.js';
-import { exportBackup, exportCluster, type ExportedPage } from '../transfer/export-source.js';
-import { exportedGroups } from '../transfer/exported-groups.js';
-import { EXPORTED_UNFINISHED, isMarkerItem } from '../transfer/follow/legacy/marks.js';
-import { Findings } from '../transfer/findings.js';
-import { lineOf } from '../transfer/json-lines.js';
-import { prefixOption } from '../transfer/key-prefix.js';
-import { exportRdb } from '../transfer/redis-files/rdb-export.js';
-import { RDB_FORMATS, type RdbFormat } from '../transfer/redis-files/rdb-output.js';
+import { exportBackup, exportCluster, type ExportedPage } from '../../transfer/export/export-source.js';
+import { exportedGroups } from '../../transfer/export/exported-groups.js';
+import { EXPORTED_UNFINISHED, isMarkerItem } from '../../transfer/import/follow/legacy/marks.js';
+import { Findings } from '../../transfer/shared/findings.js';
+import { lineOf } from '../../transfer/shared/json/json-lines.js';
+import { prefixOption } from '../key-prefix.js';
+import { exportRdb } from '../../transfer/export/rdb-export.js';
+import { RDB_FORMATS, type RdbFormat } from '../../transfer/export/rdb-output.js';
 import { clientCommand, clientOf } from './client-command.js';
 
 const HELP = `

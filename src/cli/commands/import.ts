@@ -3,35 +3,35 @@ import { Option, type Command } from 'commander';
 import { isKvorumError, KvorumError } from '../../base/errors/error.js';
 import type { KvorumClient } from '../../client/client.js';
 import type { KeyspaceView } from '../../client/status.js';
-import { Exclusions } from '../../importer/exclusions.js';
+import { Exclusions } from '../../transfer/import/applier/exclusions.js';
 import { failureOf } from '../failure.js';
 import { printJson } from '../output/json.js';
 import { visible } from '../output/visible.js';
 import { connectionWords } from '../pasted-command.js';
 import { drainWhenSignalled } from '../signals.js';
-import { REDIS_SCHEME, SILENCE_MS } from '../transfer/address.js';
-import { isBounded } from '../transfer/bound-advice.js';
-import { BoundTally } from '../transfer/bound-tally.js';
-import { clusterClock } from '../transfer/cluster-clock.js';
-import { compare } from '../transfer/comparison.js';
-import { Findings } from '../transfer/findings.js';
-import { UNFINISHED, type FollowContext } from '../transfer/follow/context.js';
-import { EXPORTED_UNFINISHED, isCheckpointItem, isMarkerItem } from '../transfer/follow/legacy/marks.js';
-import type { ImportContext, ImportSource, Page } from '../transfer/import-source.js';
-import { Targets, type Target } from '../transfer/import-targets.js';
-import { withFiles } from '../transfer/input-file.js';
-import { jsonSource } from '../transfer/json-source.js';
-import { checkSameHistory } from '../transfer/keyspace-copy.js';
-import { barText, Progress } from '../transfer/progress.js';
-import { manifestIn } from '../transfer/redis-files/aof-file.js';
-import { RedisFiles } from '../transfer/redis-files/file-source.js';
-import { withLogin, withRedisLoginOptions } from '../transfer/redis-login.js';
-import { infoOf, mastersOf, redisSource } from '../transfer/redis-source.js';
-import { redisAddress, RedisConnection, type RedisAddress, type RedisLoginFiles } from '../transfer/redis.js';
-import { withRetries } from '../transfer/retries.js';
-import { ItemSender } from '../transfer/senders.js';
+import { REDIS_SCHEME, SILENCE_MS } from '../../transfer/shared/address.js';
+import { isBounded } from '../../transfer/import/bound-advice.js';
+import { BoundTally } from '../../transfer/import/bound-tally.js';
+import { clusterClock } from '../../transfer/import/cluster-clock.js';
+import { compare } from '../../transfer/import/comparison.js';
+import { Findings } from '../../transfer/shared/findings.js';
+import { UNFINISHED, type FollowContext } from '../../transfer/import/follow/context.js';
+import { EXPORTED_UNFINISHED, isCheckpointItem, isMarkerItem } from '../../transfer/import/follow/legacy/marks.js';
+import type { ImportContext, ImportSource, Page } from '../../transfer/import/import-source.js';
+import { Targets, type Target } from '../../transfer/import/import-targets.js';
+import { withFiles } from '../../transfer/shared/files/input-file.js';
+import { jsonSource } from '../../transfer/import/json-source.js';
+import { checkSameHistory } from '../../transfer/shared/cluster/keyspace-copy.js';
+import { barText, Progress } from '../../transfer/shared/progress.js';
+import { manifestIn } from '../../transfer/import/redis-files/aof-file.js';
+import { RedisFiles } from '../../transfer/import/redis-files/file-source.js';
+import { withLogin, withRedisLoginOptions } from '../redis-login.js';
+import { infoOf, mastersOf, redisSource } from '../../transfer/import/redis/redis-source.js';
+import { redisAddress, RedisConnection, type RedisAddress, type RedisLoginFiles } from '../../transfer/shared/redis.js';
+import { withRetries } from '../../transfer/shared/retries.js';
+import { ItemSender } from '../../transfer/shared/cluster/senders.js';
 import { clientCommand, clientOf, wantsJson } from './client-command.js';
-import { checkReplacesNothing } from '../transfer/replaced-keys.js';
+import { checkReplacesNothing } from '../../transfer/import/replaced-keys.js';
 
 const HELP = `
 From Redis or Valkey, it reads a running server, all masters of a Redis Cluster, an RDB file, or an append-only file or
@@ -166,7 +166,7 @@ async function fromServer(address: RedisAddress, flags: ImportFlags, run: Run): 
   const source = await redisSource(address, { ...run, silenceMs });
   if (flags.dryRun !== true) return await fromSource(source, flags, run);
   // Imported lazily: the modules load the whole Redis service, which nothing else here needs.
-  const { adviseBounds, reportUsage } = await import('../transfer/redis-usage.js');
+  const { adviseBounds, reportUsage } = await import('../../transfer/import/redis/redis-usage.js');
   const redis = await RedisConnection.open(address, silenceMs);
   const slots = await reportUsage(redis, run.findings)
     .then(() => redis.slots())
@@ -178,7 +178,7 @@ async function fromServer(address: RedisAddress, flags: ImportFlags, run: Run): 
   const advise = async (): Promise<void> => {
     await adviseBounds(masters, bounds, run);
     if (address.database !== null || run.targets.isChosen) return;
-    const { obstaclesOf } = await import('../transfer/follow/obstacles.js');
+    const { obstaclesOf } = await import('../../transfer/import/follow/obstacles.js');
     const context = { ...run, silenceMs, overwrite: flags.overwrite === true, finish: AbortSignal.abort() };
     for (const obstacle of await obstaclesOf(address, source.targets, context)) {
       if (flags.follow === true) run.findings.omit(`all keys. ${obstacle}`);
@@ -189,7 +189,7 @@ async function fromServer(address: RedisAddress, flags: ImportFlags, run: Run): 
 }
 
 async function following(address: RedisAddress, flags: ImportFlags, run: Run): Promise<void> {
-  const { follow } = await import('../transfer/follow/follow.js');
+  const { follow } = await import('../../transfer/import/follow/follow.js');
   const [finish, suspend] = [new AbortController(), new AbortController()];
   void drainWhenSignalled({
     reload: () => undefined,
@@ -212,7 +212,7 @@ async function following(address: RedisAddress, flags: ImportFlags, run: Run): P
 }
 
 async function finishing(flags: ImportFlags, run: Run): Promise<void> {
-  const { finishWithoutSource } = await import('../transfer/follow/finish.js');
+  const { finishWithoutSource } = await import('../../transfer/import/follow/finish.js');
   const options = { silenceMs: SILENCE_MS, overwrite: flags.overwrite === true, finish: AbortSignal.abort() };
   const finished = await finishWithoutSource({ ...run, ...options }).finally(() => run.findings.print());
   if (wantsJson(run.command)) printJson({ finished });
@@ -277,7 +277,7 @@ const LEASE_NOTE =
 async function dryRun(source: ImportSource, flags: ImportFlags, run: Run, adviser?: Adviser): Promise<void> {
   const { client, findings, progress, targets } = run;
   // Imported lazily: the module loads the Lua runtime.
-  const { countLoadable, reportRefusals } = await import('../transfer/preflight.js');
+  const { countLoadable, reportRefusals } = await import('../../transfer/import/preflight.js');
   const types: Record<string, number> = {};
   let keys = 0;
   const bounds = adviser?.bounds ?? new BoundTally();

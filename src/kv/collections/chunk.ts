@@ -1,6 +1,6 @@
 /**
  * The logical form of a collection: a sequence of elements, cut into bounded chunks. It does not depend on how a type
- * lays out its records. Backups and the log hold encoded chunks, so the encoding (src/backup/FORMAT.md) never changes.
+ * lays out its records. Backups and the log hold encoded chunks, so the encoding (src/transfer/backup/FORMAT.md) never changes.
  */
 import { latin1Slice, varintSize } from '../../../native-like/bytes/index.js';
 import { unreachable } from '../../base/assert.js';

@@ -7,7 +7,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { Redis } from 'ioredis';
 import t, { type Test } from 'tap';
-import { parseInfo } from '../../../src/cli/transfer/redis.js';
+import { parseInfo } from '../../../src/transfer/shared/redis.js';
 import { TestAuthority } from '../../fixtures/certificates.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 import { PATIENCE_MS, retryUntil } from '../../fixtures/until.js';

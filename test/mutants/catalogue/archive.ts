@@ -32,7 +32,7 @@ const BEHIND = archived(
   [-HOUR_MS, 0, 0],
 );
 
-const CONTINUITY = 'test/unit/archive/continuity.test.ts';
+const CONTINUITY = 'test/unit/transfer/archive/continuity.test.ts';
 
 export const ARCHIVE_MUTANTS: readonly Mutant[] = [
   {
@@ -43,7 +43,7 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     by: ['restore-not-later'],
     edits: [
       edit(
-        'archive/replay',
+        'transfer/archive/replay',
         'of batchesOf(block)) {',
         'of batchesOf(block)) { if (timeMs > atMs) partition.apply(payload);',
       ),
@@ -55,7 +55,7 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     rule: 'none',
     plan: HANDOVERS,
     by: ['restore-complete'],
-    edits: [edit('archive/timeline', 'Math.floor(page.completeMs)', 'Math.floor(page.completeMs) + 100')],
+    edits: [edit('transfer/archive/timeline', 'Math.floor(page.completeMs)', 'Math.floor(page.completeMs) + 100')],
   },
   {
     name: 'needed-chain-expires',
@@ -63,7 +63,7 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     rule: 'none',
     plan: HANDOVERS,
     by: ['archive-keeps', 'archive-without-gap'],
-    edits: [edit('archive/retention', '(record.toMs < startMs ||', '(record.fromMs < startMs ||')],
+    edits: [edit('transfer/archive/retention', '(record.toMs < startMs ||', '(record.fromMs < startMs ||')],
   },
   {
     name: 'archive-checksum-ignored',
@@ -71,7 +71,7 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     rule: 'none',
     plan: HANDOVERS,
     by: ['damage-named', 'archive-restorable', 'restore-committed'],
-    edits: [edit('archive/objects', '!isIntact || ', '')],
+    edits: [edit('transfer/archive/objects', '!isIntact || ', '')],
   },
   {
     name: 'deposed-archiver-writes',
@@ -79,7 +79,7 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     rule: 'none',
     plan: DEPOSED,
     by: ['archive-keeps', 'archive-restorable'],
-    edits: [edit('archive/archiver', 'clock.monotonicMs() - claimedMs < CLAIM_MS', 'true')],
+    edits: [edit('transfer/archive/archiver', 'clock.monotonicMs() - claimedMs < CLAIM_MS', 'true')],
   },
   {
     name: 'complete-by-own-clock',
@@ -94,14 +94,14 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     rule: 'none',
     plan: BEHIND,
     by: ['restore-not-later', 'restore-complete'],
-    edits: [edit('archive/chains', 'this.#add(id, page, passedMs)', 'this.#add(id, page, 0)')],
+    edits: [edit('transfer/archive/chains', 'this.#add(id, page, passedMs)', 'this.#add(id, page, 0)')],
   },
   {
     name: 'unseen-keyspace-ignored',
     title: 'a keyspace that was created and dropped while no archiver ran is left out of a restore without an error',
     rule: 'none',
     test: CONTINUITY,
-    edits: [edit('archive/catalog', 'for (const keyspace of unseen)', 'for (const keyspace of [])')],
+    edits: [edit('transfer/archive/catalog', 'for (const keyspace of unseen)', 'for (const keyspace of [])')],
   },
   {
     name: 'log-tail-forgotten',
@@ -121,14 +121,14 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     name: 'batch-added-to-complete-time',
     title: 'a batch that commits late is dated at a time for which its chain was complete',
     rule: 'none',
-    test: 'test/unit/archive/timeline.test.ts',
-    edits: [edit('archive/timeline', 'chain.toMs + 1, lastMs', 'lastMs')],
+    test: 'test/unit/transfer/archive/timeline.test.ts',
+    edits: [edit('transfer/archive/timeline', 'chain.toMs + 1, lastMs', 'lastMs')],
   },
   {
     name: 'fast-timestamp-trusted',
     title: 'the writes of a group whose time is far ahead are dated to the end of an outage of the archiver',
     rule: 'none',
-    test: 'test/unit/archive/timeline.test.ts',
-    edits: [edit('archive/timeline', 'Math.max(stampMs, page.groupMs)', 'stampMs')],
+    test: 'test/unit/transfer/archive/timeline.test.ts',
+    edits: [edit('transfer/archive/timeline', 'Math.max(stampMs, page.groupMs)', 'stampMs')],
   },
 ];

@@ -2,7 +2,7 @@ import { importing } from '../directed.js';
 import { edit, type Mutant } from '../mutant.js';
 
 const RECORDS = { rule: 'none', test: 'test/unit/kv/private-records.test.ts' } as const;
-const TARGET = { rule: 'none', test: 'test/unit/importer/target.test.ts' } as const;
+const TARGET = { rule: 'none', test: 'test/unit/transfer/import/target.test.ts' } as const;
 const CUT = { rule: 'none', test: 'test/cluster/backup-cut.test.ts' } as const;
 const WORLD = { rule: 'none', plan: importing([['checkpoint', { target: 'all' }]], { everyMs: 3000 }) } as const;
 const IMPORT = { ...WORLD, by: ['import-once', 'import-continues'] } as const;
@@ -13,13 +13,15 @@ export const PRIVATE_STATE_MUTANTS: readonly Mutant[] = [
     ...IMPORT,
     name: 'import-batch-unfenced',
     title: 'a repeated request of the importer takes effect again',
-    edits: [edit('importer/marker', '[PRIVATE_CHECK, this.#name, this.#text]', "['private.get', this.#name]")],
+    edits: [
+      edit('transfer/import/applier/marker', '[PRIVATE_CHECK, this.#name, this.#text]', "['private.get', this.#name]"),
+    ],
   },
   {
     ...IMPORT,
     name: 'import-skips-journal',
     title: 'the batch that a kill has interrupted is not completed',
-    edits: [edit('importer/finish', 'journal === null', 'true')],
+    edits: [edit('transfer/import/applier/finish', 'journal === null', 'true')],
   },
   {
     ...IMPORT,
@@ -50,7 +52,7 @@ export const PRIVATE_STATE_MUTANTS: readonly Mutant[] = [
     ...CUT,
     name: 'backup-ignores-transit',
     title: 'a backup takes its snapshots while a key is in transit',
-    edits: [edit('cli/transfer/cut', 'isCarrying(before, names)', 'false')],
+    edits: [edit('transfer/shared/cluster/cut', 'isCarrying(before, names)', 'false')],
   },
   {
     ...RECORDS,
@@ -74,6 +76,6 @@ export const PRIVATE_STATE_MUTANTS: readonly Mutant[] = [
     ...TARGET,
     name: 'import-resumes-behind-rollback',
     title: 'the importer resumes although a partition has lost its last batches',
-    edits: [edit('importer/databases', 'if (isBehind)', 'if (false)')],
+    edits: [edit('transfer/import/applier/databases', 'if (isBehind)', 'if (false)')],
   },
 ];

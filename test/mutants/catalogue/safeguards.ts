@@ -69,8 +69,8 @@ export const SAFEGUARD_MUTANTS: readonly Mutant[] = [
     name: 'importer-repeats-commands',
     title: 'a resumed importer repeats the commands that a partition has applied',
     rule: 'none',
-    test: 'test/unit/importer/target.test.ts',
-    edits: [edit('importer/lane', 'origin === undefined || !this.hasApplied(origin)', 'true')],
+    test: 'test/unit/transfer/import/target.test.ts',
+    edits: [edit('transfer/import/applier/lane', 'origin === undefined || !this.hasApplied(origin)', 'true')],
   },
   {
     name: 'retired-beside-one-copy',

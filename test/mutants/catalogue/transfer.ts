@@ -6,10 +6,10 @@ export const TRANSFER_MUTANTS: readonly Mutant[] = [
     name: 'zero-byte-disables-checksum',
     title: 'an RDB checksum with one zero byte counts as absent',
     rule: 'none',
-    test: 'test/unit/cli/redis-files.test.ts',
+    test: 'test/unit/transfer/import/redis-files.test.ts',
     edits: [
       {
-        file: 'src/cli/transfer/redis-files/rdb-file.js',
+        file: 'src/transfer/import/redis-files/rdb-file.js',
         find: 'stored.every((byte) => byte === 0)',
         replace: 'stored.some((byte) => byte === 0)',
       },
@@ -19,41 +19,45 @@ export const TRANSFER_MUTANTS: readonly Mutant[] = [
     name: 'silent-replica-confirms-master',
     title: 'an import finishes although a replica may have been promoted',
     rule: 'none',
-    test: 'test/unit/cli/source-rules.test.ts',
-    edits: [{ file: 'src/cli/transfer/follow/source-rules.js', find: "other === 'silent'", replace: 'false' }],
+    test: 'test/unit/transfer/import/source-rules.test.ts',
+    edits: [{ file: 'src/transfer/import/follow/source-rules.js', find: "other === 'silent'", replace: 'false' }],
   },
   {
     name: 'promoted-replica-goes-unnoticed',
     title: 'an import finishes at a master whose replica has been promoted',
     rule: 'none',
-    test: 'test/unit/cli/source-rules.test.ts',
+    test: 'test/unit/transfer/import/source-rules.test.ts',
     edits: [
-      { file: 'src/cli/transfer/follow/source-rules.js', find: "other.get('role') === 'master'", replace: 'false' },
+      { file: 'src/transfer/import/follow/source-rules.js', find: "other.get('role') === 'master'", replace: 'false' },
     ],
   },
   {
     name: 'restarted-successor-goes-unnoticed',
     title: 'an import finishes at a master whose promoted replica has restarted',
     rule: 'none',
-    test: 'test/unit/cli/source-rules.test.ts',
-    edits: [{ file: 'src/cli/transfer/follow/source-rules.js', find: '[...other.keys()]', replace: '[]' }],
+    test: 'test/unit/transfer/import/source-rules.test.ts',
+    edits: [{ file: 'src/transfer/import/follow/source-rules.js', find: '[...other.keys()]', replace: '[]' }],
   },
   {
     name: 'earlier-promotion-goes-unnoticed',
     title: 'a save counts as a write to a master that its replicas have left',
     rule: 'none',
-    test: 'test/unit/cli/source-rules.test.ts',
+    test: 'test/unit/transfer/import/source-rules.test.ts',
     edits: [
-      { file: 'src/cli/transfer/follow/source-rules.js', find: 'changes > before', replace: 'changes !== before' },
+      { file: 'src/transfer/import/follow/source-rules.js', find: 'changes > before', replace: 'changes !== before' },
     ],
   },
   {
     name: 'start-over-keeps-offsets',
     title: 'an importer skips the commands of a new stream up to the offsets of the old one',
     rule: 'none',
-    test: 'test/unit/importer/target.test.ts',
+    test: 'test/unit/transfer/import/target.test.ts',
     edits: [
-      { file: 'src/importer/partition.js', find: 'this.#change(BEGUN,', replace: 'this.#change(this.#state ?? BEGUN,' },
+      {
+        file: 'src/transfer/import/applier/partition.js',
+        find: 'this.#change(BEGUN,',
+        replace: 'this.#change(this.#state ?? BEGUN,',
+      },
     ],
   },
   {
@@ -73,19 +77,23 @@ export const TRANSFER_MUTANTS: readonly Mutant[] = [
     name: 'oversized-backlog-is-created',
     title: 'PSYNC creates a backlog that makes Redis evict',
     rule: 'none',
-    test: 'test/unit/cli/source-rules.test.ts',
+    test: 'test/unit/transfer/import/source-rules.test.ts',
     edits: [
-      { file: 'src/cli/transfer/source-memory.js', find: "isActive ? 'growing' : 'harmful'", replace: "'growing'" },
+      {
+        file: 'src/transfer/import/redis/source-memory.js',
+        find: "isActive ? 'growing' : 'harmful'",
+        replace: "'growing'",
+      },
     ],
   },
   {
     name: 'expiry-seconds-as-milliseconds',
     title: 'an RDB expiry in seconds is read as milliseconds',
     rule: 'none',
-    test: 'test/unit/cli/redis-files.test.ts',
+    test: 'test/unit/transfer/import/redis-files.test.ts',
     edits: [
       {
-        file: 'src/cli/transfer/redis-files/rdb-file.js',
+        file: 'src/transfer/import/redis-files/rdb-file.js',
         find: '1000 * Number(reader.signed(4))',
         replace: 'Number(reader.signed(4))',
       },

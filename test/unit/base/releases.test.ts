@@ -1,6 +1,11 @@
 import { readFileSync } from 'node:fs';
 import t from 'tap';
-import { COLLECTIONS_MAGIC, LEVEL_3_MAGIC, INCREMENT_MAGIC, LONG_KEYS_MAGIC } from '../../../src/backup/documents.js';
+import {
+  COLLECTIONS_MAGIC,
+  LEVEL_3_MAGIC,
+  INCREMENT_MAGIC,
+  LONG_KEYS_MAGIC,
+} from '../../../src/transfer/backup/format/documents.js';
 import { replicaId } from '../../../src/base/brand.js';
 import {
   PEER_CAPABILITY,

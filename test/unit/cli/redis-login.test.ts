@@ -3,8 +3,8 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { shellLine } from '../../../src/base/shell.js';
-import { loginWords, redisCliLine, withLogin } from '../../../src/cli/transfer/redis-login.js';
-import { redisAddress } from '../../../src/cli/transfer/redis.js';
+import { loginWords, redisCliLine, withLogin } from '../../../src/cli/redis-login.js';
+import { redisAddress } from '../../../src/transfer/shared/redis.js';
 import { TestAuthority } from '../../fixtures/certificates.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 

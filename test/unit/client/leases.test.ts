@@ -2,10 +2,10 @@
 import { once } from 'node:events';
 import { connect as connectSocket, createServer, type AddressInfo, type Socket } from 'node:net';
 import t, { type Test } from 'tap';
-import { FRAME } from '../../../src/backup/frames.js';
-import { readItems } from '../../../src/backup/items.js';
+import { FRAME } from '../../../src/transfer/backup/format/frames.js';
+import { readItems } from '../../../src/transfer/backup/format/items.js';
 import { LIMITS } from '../../../src/base/limits.js';
-import { readPart } from '../../../src/cli/transfer/parts.js';
+import { readPart } from '../../../src/transfer/shared/cluster/parts.js';
 import { connect, type KvorumClient } from '../../../src/client/client.js';
 import { Nodes } from '../../fixtures/nodes.js';
 import { exactly } from '../../fixtures/patterns.js';

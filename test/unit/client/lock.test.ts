@@ -1,7 +1,7 @@
 import t from 'tap';
-import { FRAME } from '../../../src/backup/frames.js';
-import { readItems } from '../../../src/backup/items.js';
-import { readPart } from '../../../src/cli/transfer/parts.js';
+import { FRAME } from '../../../src/transfer/backup/format/frames.js';
+import { readItems } from '../../../src/transfer/backup/format/items.js';
+import { readPart } from '../../../src/transfer/shared/cluster/parts.js';
 import type { Leader, Lock } from '../../../src/client/client.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import { exactly } from '../../fixtures/patterns.js';

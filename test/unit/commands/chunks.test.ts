@@ -1,5 +1,5 @@
 import t from 'tap';
-import { ChunkCutter } from '../../../src/backup/chunks.js';
+import { ChunkCutter } from '../../../src/transfer/backup/format/chunks.js';
 import { HASH_SLOTS, partitionOf } from '../../../src/base/hash-slot.js';
 import { abandoning, loadCall, STAGING_MS, type LoadTarget } from '../../../src/commands/chunks.js';
 import { readCollection } from '../../../src/commands/read.js';
@@ -181,7 +181,7 @@ t.test('a large sorted set keeps a negative zero', async (t) => {
 });
 
 t.test(
-  'the encoding of elements is that of src/backup/FORMAT.md, and any other bytes are refused cleanly',
+  'the encoding of elements is that of src/transfer/backup/FORMAT.md, and any other bytes are refused cleanly',
   async (t) => {
     const encoded = (element: Element): string => {
       const builder = new ChunkBuilder();

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { optionsOf } from '../../../src/backup/settings.js';
+import { optionsOf } from '../../../src/transfer/backup/format/settings.js';
 import { assertDefined } from '../../../src/base/assert.js';
 import { loadTopology } from '../../../src/config/load.js';
 import { withReadsInForce } from '../../../src/config/stored-reads.js';

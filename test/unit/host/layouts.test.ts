@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { Cluster, Redis } from 'ioredis';
 import t from 'tap';
-import { FRAME, FrameDecoder } from '../../../src/backup/frames.js';
+import { FRAME, FrameDecoder } from '../../../src/transfer/backup/format/frames.js';
 import { partitionOf } from '../../../src/base/hash-slot.js';
 import { connect, type KvorumClient } from '../../../src/client/client.js';
 import { loadTopology } from '../../../src/config/load.js';

@@ -1,5 +1,5 @@
 import t from 'tap';
-import type { ClusterSettings } from '../../../src/backup/settings.js';
+import type { ClusterSettings } from '../../../src/transfer/backup/format/settings.js';
 import { TestCluster } from '../../cluster/test-cluster.js';
 import { exactly } from '../../fixtures/patterns.js';
 import { talkTo } from '../../fixtures/redis-connections.js';

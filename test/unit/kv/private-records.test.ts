@@ -1,6 +1,6 @@
 import t from 'tap';
 import { Sweeper } from '../../../src/api/resp/across/sweeper.js';
-import { ChunkCutter } from '../../../src/backup/chunks.js';
+import { ChunkCutter } from '../../../src/transfer/backup/format/chunks.js';
 import { assertDefined } from '../../../src/base/assert.js';
 import { partitionOf } from '../../../src/base/hash-slot.js';
 import { abandoning, loadCall, STAGING_MS } from '../../../src/commands/chunks.js';

@@ -3,7 +3,7 @@ import type { ServerResponse } from 'node:http';
 import { systemClock } from '../../../base/clock.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { nextTurn } from '../../../base/timers.js';
-import type { PartHead } from '../../../backup/documents.js';
+import type { PartHead } from '../../../transfer/backup/format/documents.js';
 import { LONG_KEYS_LEVEL } from '../../../kv/feature-level.js';
 import { framesOf } from '../../../replica/backup-frames.js';
 import { ENGINE_CAPABILITIES } from '../../../replica/capabilities.js';

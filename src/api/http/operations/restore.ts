@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer';
 import type { Revision } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
-import type { BackupItem, BackupValue } from '../../../backup/items.js';
+import type { BackupItem, BackupValue } from '../../../transfer/backup/format/items.js';
 import { elementsOf, isWhole, sizeProblemOf } from '../../../kv/collections/chunk.js';
 import type { CommandResult, Condition, KeyString, Operation } from '../../../kv/types.js';
 import { merges } from '../../../replica/capabilities.js';

@@ -1,4 +1,4 @@
-import type { Cursor } from '../../../archive/source.js';
+import type { Cursor } from '../../../transfer/archive/source.js';
 import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
 import { encodePage, encodeSnapshot } from '../../archive-frames.js';
 import { forgetArchive } from '../../archive-records.js';

@@ -1,4 +1,4 @@
-import { checkedUsers } from '../../../backup/access.js';
+import { checkedUsers } from '../../../transfer/backup/format/access.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { catchUp, settingsOf } from '../../cluster-settings.js';
 import { refuseFirstFrom } from '../../first-user.js';
@@ -43,7 +43,7 @@ export const BACKUP_SETTINGS_ROUTES: readonly RouteSpec[] = [
     summary: 'The settings that a backup holds: keyspace options, users and tokens',
     description: 'The answer has the hashes of passwords and tokens.',
     response: part.responses([400, 503], {
-      200: part.json('As src/backup/FORMAT.md describes it', {
+      200: part.json('As src/transfer/backup/FORMAT.md describes it', {
         keyspaces: { type: 'object' },
         redis: part.maybe({ type: 'object' }),
         protected: { ...part.FLAG, description: 'Clients need a user' },

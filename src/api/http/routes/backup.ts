@@ -5,7 +5,7 @@ import { DecodeError } from '../../../kv/decode-error.js';
 import { PRIVATE_RECORDS_LEVEL } from '../../../kv/feature-level.js';
 import type { KvReader } from '../../../kv/types.js';
 import { LOAD_ID_MAX } from '../../../commands/chunks.js';
-import { readItems } from '../../../backup/items.js';
+import { readItems } from '../../../transfer/backup/format/items.js';
 import type { KeyKind } from '../../../replica/group-admin.js';
 import type { Keyspace, StateCopy } from '../../../replica/router.js';
 import { hasPrivateRecords } from '../../../replica/routing/collection-load.js';
@@ -39,7 +39,7 @@ const { body: SINCE_QUERY = {}, read: readSince } = integer('since', {
   minimum: 0,
   maximum: Number.MAX_SAFE_INTEGER,
   description:
-    'Revision of an earlier backup: of keys that have not changed since, only the names are sent. Passed over where it means nothing (src/backup/FORMAT.md)',
+    'Revision of an earlier backup: of keys that have not changed since, only the names are sent. Passed over where it means nothing (src/transfer/backup/FORMAT.md)',
 });
 const SINCE: Field<number | undefined> = { query: SINCE_QUERY, read: readSince };
 const HISTORY = queryText('history', { description: 'The history that the base backup records for that revision' });
@@ -230,7 +230,7 @@ export const BACKUP_ROUTES: readonly RouteSpec[] = [
     tag: 'admin',
     summary: 'Everything that this replica has of a keyspace, or of one partition, in one moment',
     description:
-      'A part of a backup file, as src/backup/FORMAT.md describes it. It is whole when it ends with the frame that says so. ' +
+      'A part of a backup file, as src/transfer/backup/FORMAT.md describes it. It is whole when it ends with the frame that says so. ' +
       'The backup holds every write acknowledged before the request. Of a leaderless keyspace it holds the local state of this replica.',
     fields: {
       keyspace: KEYSPACE,
@@ -278,7 +278,7 @@ export const BACKUP_ROUTES: readonly RouteSpec[] = [
     needs: 'admin',
     tag: 'admin',
     summary: 'The MOVE commands out of a keyspace, or out of one partition',
-    description: 'A backup compares the answers before and after its snapshots (src/backup/FORMAT.md).',
+    description: 'A backup compares the answers before and after its snapshots (src/transfer/backup/FORMAT.md).',
     fields: { keyspace: KEYSPACE },
     response: part.responses([400, 404, 503], {
       200: part.json('The id of the last move or 0, and the destinations of the running ones', {

@@ -1,6 +1,6 @@
 /** Pauses and observes the moves out of a group, for the snapshots of a backup (backup/FORMAT.md#moves). */
 import { Buffer } from 'node:buffer';
-import type { MoveActivity } from '../../../backup/documents.js';
+import type { MoveActivity } from '../../../transfer/backup/format/documents.js';
 import { assertDefined } from '../../../base/assert.js';
 import { partitionOf } from '../../../base/hash-slot.js';
 import { valueOf } from '../../../commands/arguments.js';

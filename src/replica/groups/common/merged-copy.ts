@@ -1,4 +1,4 @@
-import type { BackupItem } from '../../../backup/items.js';
+import type { BackupItem } from '../../../transfer/backup/format/items.js';
 import { assertDefined } from '../../../base/assert.js';
 import { LIMITS } from '../../../base/limits.js';
 import type { PlainRule } from '../../../config/topology.js';

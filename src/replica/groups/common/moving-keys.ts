@@ -1,6 +1,6 @@
 /** Finds, for a backup, the keys that a MOVE has taken out of a group (backup/FORMAT.md#private-records). */
 import { Buffer } from 'node:buffer';
-import type { MovingKey } from '../../../backup/documents.js';
+import type { MovingKey } from '../../../transfer/backup/format/documents.js';
 import { valueOf } from '../../../commands/arguments.js';
 import { parseRecord } from '../../../kv/move-record.js';
 import { PRIVATE, rangeOfKind, recordOf } from '../../../kv/private-records.js';

@@ -16,7 +16,7 @@ import { holdsLock, prolonged } from '../../../kv/locks.js';
 import { IMPORT_MODE, recordOf } from '../../../kv/private-records.js';
 import { decodeItem, decodeMeta, PREFIX, PREFIX_END, type KvBase } from '../../../kv/records.js';
 import type { KeyString } from '../../../kv/types.js';
-import type { BackupItem } from '../../../backup/items.js';
+import type { BackupItem } from '../../../transfer/backup/format/items.js';
 import { SnapshotChunkReader } from '../../../storage/checkpoint/snapshot-chunks.js';
 import type { SnapshotSource } from '../../../storage/storage.js';
 import { copyOfMerged } from './merged-copy.js';

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { ChunkCutter } from '../../../../src/backup/chunks.js';
+import { ChunkCutter } from '../../../../src/transfer/backup/format/chunks.js';
 import { abandoning, LOAD_ID_MAX, loadCall } from '../../../../src/commands/chunks.js';
 import type { CollectionChunk } from '../../../../src/kv/collections/chunk.js';
 import { FORMAT_LEVEL, MERGE_LEVEL } from '../../../../src/kv/feature-level.js';

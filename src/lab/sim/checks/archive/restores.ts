@@ -1,10 +1,10 @@
-import { objectsOf } from '../../../../archive/blobs.js';
-import { recordsOf, type Contents, type Span } from '../../../../archive/contents.js';
-import { planAt, restorableSpans } from '../../../../archive/coverage.js';
-import { SEGMENTS } from '../../../../archive/objects.js';
-import { backupAt, replayChains, type ReplayOptions } from '../../../../archive/replay.js';
-import { isDamage, openArchive } from '../../../../archive/segments.js';
-import { surveyArchive } from '../../../../archive/survey.js';
+import { objectsOf } from '../../../../transfer/archive/blobs.js';
+import { recordsOf, type Contents, type Span } from '../../../../transfer/archive/contents.js';
+import { planAt, restorableSpans } from '../../../../transfer/archive/coverage.js';
+import { SEGMENTS } from '../../../../transfer/archive/objects.js';
+import { backupAt, replayChains, type ReplayOptions } from '../../../../transfer/archive/replay.js';
+import { isDamage, openArchive } from '../../../../transfer/archive/segments.js';
+import { surveyArchive } from '../../../../transfer/archive/survey.js';
 import { assertDefined } from '../../../../base/assert.js';
 import type { Prng } from '../../../../base/prng.js';
 import type { Scheduler } from '../../../../base/scheduler.js';

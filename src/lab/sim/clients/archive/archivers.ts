@@ -1,4 +1,4 @@
-import { Archiver, type Tuning } from '../../../../archive/archiver.js';
+import { Archiver, type Tuning } from '../../../../transfer/archive/archiver.js';
 import { createPrng, type Prng } from '../../../../base/prng.js';
 import type { ArchivePlan } from '../../plan/plan.js';
 import { chance, pick } from '../../plan/random.js';

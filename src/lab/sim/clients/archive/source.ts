@@ -1,5 +1,5 @@
 import { localSource } from '../../../../api/archive-source.js';
-import { DOUBTFUL_BREAKS, type ArchiveSource, type PartitionSnapshot } from '../../../../archive/source.js';
+import { DOUBTFUL_BREAKS, type ArchiveSource, type PartitionSnapshot } from '../../../../transfer/archive/source.js';
 import { isKvorumError, KvorumError } from '../../../../base/errors/error.js';
 import type { Prng } from '../../../../base/prng.js';
 import { chance } from '../../plan/random.js';

@@ -1,5 +1,5 @@
-import { SEGMENTS } from '../../../../archive/objects.js';
-import type { ArchiveTarget, StoredObject } from '../../../../archive/target.js';
+import { SEGMENTS } from '../../../../transfer/archive/objects.js';
+import type { ArchiveTarget, StoredObject } from '../../../../transfer/archive/target.js';
 import { KvorumError } from '../../../../base/errors/error.js';
 import type { Prng } from '../../../../base/prng.js';
 import { chance, pick } from '../../plan/random.js';

@@ -1,7 +1,13 @@
 import { KvorumError } from '../../../../base/errors/error.js';
 import { isError } from '../../../../commands/replies.js';
 import type { Reply } from '../../../../commands/types.js';
-import type { Command, Ran, Replies, TargetCluster, TargetKeyspace } from '../../../../importer/cluster.js';
+import type {
+  Command,
+  Ran,
+  Replies,
+  TargetCluster,
+  TargetKeyspace,
+} from '../../../../transfer/import/applier/cluster.js';
 import { PRIVATE_RECORDS_LEVEL } from '../../../../kv/feature-level.js';
 import type { CallRequest } from '../../../../kv/types.js';
 import { isList } from '../../../../lua/reply.js';

@@ -1,6 +1,6 @@
-import { recordsOf } from '../../../../archive/contents.js';
-import { restorableSpans } from '../../../../archive/coverage.js';
-import { CLAIM_MS } from '../../../../archive/source.js';
+import { recordsOf } from '../../../../transfer/archive/contents.js';
+import { restorableSpans } from '../../../../transfer/archive/coverage.js';
+import { CLAIM_MS } from '../../../../transfer/archive/source.js';
 import { createPrng } from '../../../../base/prng.js';
 import { PartitionHistories } from '../../checks/archive/histories.js';
 import { contentsOf, RestoreChecks } from '../../checks/archive/restores.js';

@@ -1,0 +1,134 @@
+/** The overview of an archive, which `archive show` and `archive verify` print. */
+import { recordsOf, type Contents, type Deletion } from '../../transfer/archive/contents.js';
+import { deletionsOf, planAt, restorableSpans } from '../../transfer/archive/coverage.js';
+import { BLOBS, originOf, SEGMENTS } from '../../transfer/archive/objects.js';
+import { neededObjects, surveyArchive, type Survey } from '../../transfer/archive/survey.js';
+import type { ArchiveTarget } from '../../transfer/archive/target.js';
+import { formatTable } from './table.js';
+import { visible } from './visible.js';
+import { utcText } from '../times.js';
+import { bytesText } from '../../transfer/shared/progress.js';
+
+interface Period {
+  readonly from: string;
+  readonly to: string;
+}
+
+/** The JSON output. Times are ISO 8601 in UTC, as --at takes them. */
+export interface Overview {
+  readonly target: string;
+  /** Empty if damage has made the contents unreadable. */
+  readonly cluster: string;
+  readonly objects: number;
+  readonly bytes: number;
+  readonly restorable: readonly Period[];
+  /** Periods in which the named keyspaces cannot be restored, and all others can. */
+  readonly gaps: readonly (Period & { readonly keyspaces: readonly string[] })[];
+  /** `before` is the last time at which the keys were there. `only` appears if that is in a gap: the keyspaces that have none. */
+  readonly deletions: readonly (Pick<Deletion, 'action' | 'detail' | 'keyspaces'> & {
+    readonly before: string;
+    readonly only?: readonly string[];
+  })[];
+  /** The times of the copies of each leaderless keyspace. */
+  readonly copies: Readonly<Record<string, readonly string[]>>;
+  readonly damage: readonly string[];
+}
+
+/** The chains may end a little before the catalog does, since an idle partition is read less often. That is no gap. */
+const OPEN_GAP_MS = 30_000;
+
+function gapsOf(contents: Contents): Overview['gaps'] {
+  const spans = restorableSpans(contents);
+  const { catalogMs } = contents.summary;
+  const names = new Set(recordsOf(contents, 'lifetime').map(({ keyspace }) => keyspace));
+  const ofEach = [...names].flatMap((name) => restorableSpans(contents, [name]));
+  const edges = [...new Set(ofEach.flatMap(([fromMs, toMs]) => [fromMs, toMs + 1]))].sort((one, other) => one - other);
+  return spans.flatMap(([, endMs], at) => {
+    const toMs = (spans[at + 1]?.[0] ?? (catalogMs - endMs > OPEN_GAP_MS ? catalogMs + 1 : 0)) - 1;
+    if (toMs <= endMs) return [];
+    // A gap is listed in parts, since each keyspace may enter and leave it at another time.
+    const starts = [endMs + 1, ...edges.filter((ms) => ms > endMs + 1 && ms <= toMs)];
+    return starts.map((fromMs, part) => ({
+      from: utcText(fromMs),
+      to: utcText((starts[part + 1] ?? toMs + 1) - 1),
+      keyspaces: planAt(contents, fromMs).lacking,
+    }));
+  });
+}
+
+function shownDeletion(
+  contents: Contents,
+  { action, beforeMs, detail, keyspaces }: Deletion,
+): Overview['deletions'][number] {
+  const { choices, lacking } = planAt(contents, beforeMs);
+  const only = keyspaces.filter((name) => choices.some(({ keyspace }) => keyspace === name));
+  return { before: utcText(beforeMs), action, keyspaces, detail, ...(lacking.length > 0 && { only }) };
+}
+
+/** Lists the target. Unless `found` is from a survey, a missing object causes one, so that no lost time is shown as restorable. */
+export async function overviewOf(target: ArchiveTarget, found: Survey, isSurveyed: boolean): Promise<Overview> {
+  const names = new Set<string>();
+  let bytes = 0;
+  for (const folder of [SEGMENTS, BLOBS]) {
+    for await (const object of target.list(folder)) {
+      if (originOf(object.name) === null) continue;
+      names.add(object.name);
+      bytes += object.bytes;
+    }
+  }
+  const isKnown = isSurveyed || [...neededObjects(found.contents)].every((name) => names.has(name));
+  const { contents, damage } = isKnown ? found : await surveyArchive(target, found, () => undefined);
+  const copies = new Map<string, string[]>();
+  for (const { atMs, keyspace } of recordsOf(contents, 'copy'))
+    copies.set(keyspace, [...(copies.get(keyspace) ?? []), utcText(atMs)]);
+  return {
+    target: target.address,
+    cluster: contents.summary.cluster,
+    objects: names.size,
+    bytes,
+    restorable: restorableSpans(contents).map(([fromMs, toMs]) => ({ from: utcText(fromMs), to: utcText(toMs) })),
+    gaps: gapsOf(contents),
+    deletions: deletionsOf(contents).map((deletion) => shownDeletion(contents, deletion)),
+    copies: Object.fromEntries(copies),
+    damage: damage.map(({ message }) => message),
+  };
+}
+
+const ACTIONS: Readonly<Record<Deletion['action'], string>> = { flush: 'flush', drop: 'drop', range: 'deletion of' };
+
+export function overviewText({
+  bytes,
+  cluster,
+  copies,
+  damage,
+  deletions,
+  gaps,
+  objects,
+  restorable,
+}: Overview): string {
+  const periods = [
+    ...restorable.map(({ from, to }) => [from, to, 'restorable']),
+    ...gaps.map(({ from, keyspaces, to }) => [from, to, `gap in ${keyspaces.join(', ')}`]),
+  ].sort(([one = ''], [other = '']) => (one < other ? -1 : 1));
+  const undone = deletions.map(({ action, before, detail, keyspaces, only }) => [
+    `--at ${before}${only === undefined ? '' : only.length === 0 ? ' (in a gap)' : ` --keyspace ${only.join(' ')}`}`,
+    `${ACTIONS[action]} ${detail}`,
+    keyspaces.join(', '),
+  ]);
+  const copied = Object.entries(copies).map(([keyspace, times]) => [
+    keyspace,
+    String(times.length),
+    times.at(-1) ?? '',
+  ]);
+  const sections = [
+    visible(
+      `${cluster === '' ? 'unreadable archive' : `archive of cluster ${cluster}`}: ${bytesText(bytes)} in ${objects} objects`,
+    ),
+    periods.length === 0 ? 'no time can be restored' : formatTable(['from', 'to', ''], periods),
+    undone.length > 0 && formatTable(['just before', 'command', 'keyspaces'], undone),
+    restorable.length > 0 && 'A command appears here about 5 s after it has run.',
+    copied.length > 0 && formatTable(['leaderless keyspace', 'copies', 'last'], copied),
+    damage.length > 0 && damage.map((message) => visible(message)).join('\n'),
+  ];
+  return `${sections.filter((section) => section !== false).join('\n\n')}\n`;
+}

@@ -1,0 +1,212 @@
+/** The archiver: it claims an archive at the cluster, and keeps the archive up to date while it holds the claim (FORMAT.md). */
+import { isKvorumError, KvorumError } from '../../base/errors/error.js';
+import { CatalogFollower, checkCluster, completeCatalog } from './catalog.js';
+import { Chains, type ChainTuning } from './chains.js';
+import { retentionOf } from './retention.js';
+import { isDamage, openArchive, type OpenedArchive } from './segments.js';
+import { CLAIM_MS, type ArchiveSource, type Catalog, type Report, type Verdict } from './source.js';
+import type { ArchiveTarget } from './target.js';
+import { ENDED, Tenure, type TenureOptions } from './tenure.js';
+import { ArchiveWriter, type WriterTuning } from './writer.js';
+
+export interface Tuning extends WriterTuning, ChainTuning {
+  readonly catalogPollMs: number;
+  /** The time between two reports, which must be well below CLAIM_MS. */
+  readonly reportMs: number;
+}
+
+const MIB = 1024 * 1024;
+
+/** A write is read within 2 s, and stored within 5 s more. An idle cluster costs about five requests a minute. */
+export const DEFAULT_TUNING: Tuning = {
+  busyMs: 5000,
+  idleMs: 20_000,
+  objectBytes: 8 * MIB,
+  backlogBytes: 64 * MIB,
+  fullEvery: 64,
+  auditMs: 60_000,
+  pollMs: 250,
+  idlePollMs: 2000,
+  chainMs: 24 * 3_600_000,
+  chainBytes: 1024 * MIB,
+  catalogPollMs: 250,
+  reportMs: CLAIM_MS / 4,
+};
+
+export interface ArchiverOptions extends TenureOptions {
+  readonly source: ArchiveSource;
+  readonly target: ArchiveTarget;
+  /** For how long past times stay restorable; if undefined, as long as the archive remembers. */
+  readonly keepMs: number | undefined;
+  /** The time between two copies of a leaderless keyspace. */
+  readonly copyEveryMs: number;
+  /** Returns a random id of up to 32 digits and lower-case letters. */
+  readonly newWriter: () => string;
+  readonly tuning?: Partial<Tuning> | undefined;
+}
+
+/** A granted claim, with the state of the cluster and of the target after it. */
+interface Claim {
+  readonly writer: string;
+  readonly reports: number;
+  readonly catalog: Catalog;
+  readonly opened: OpenedArchive;
+}
+
+export class Archiver {
+  readonly #options: ArchiverOptions;
+  readonly #tuning: Tuning;
+  #tenure: Tenure;
+  #isStopped = false;
+  #hasSaidEmpty = false;
+
+  constructor(options: ArchiverOptions) {
+    this.#options = options;
+    this.#tuning = { ...DEFAULT_TUNING, ...options.tuning };
+    this.#tenure = new Tenure(options);
+  }
+
+  /** Resolves after `stop`. Outlasts every outage, and rejects only with `archive_of_other_cluster` or `archive_damaged`, or if it has a defect. */
+  async run(): Promise<void> {
+    while (!this.#isStopped) {
+      const tenure = (this.#tenure = new Tenure(this.#options));
+      try {
+        await this.#write(tenure, await this.#claim(tenure));
+      } catch (error) {
+        if (error !== ENDED) throw error;
+      } finally {
+        tenure.end();
+      }
+    }
+  }
+
+  /** Makes `run` store what it has read, and give up its claim. */
+  stop(): void {
+    this.#isStopped = true;
+    this.#tenure.end();
+  }
+
+  /** Waits as a standby until the cluster grants the claim. */
+  async #claim(tenure: Tenure): Promise<Claim> {
+    const { keepMs, newWriter, onNotice, source, target } = this.#options;
+    const writer = newWriter();
+    const open = async (): Promise<Pick<Claim, 'catalog' | 'opened'>> => {
+      const opened = await tenure.persist(`reading ${target.address}`, () =>
+        openArchive(target).catch((error: Error) => (isDamage(error) ? error : Promise.reject(error))),
+      );
+      // Starting anew would delete what the missing object still makes restorable, if it is put back.
+      if (isKvorumError(opened))
+        throw new KvorumError(
+          opened.code,
+          `${opened.message}. To go on without it, archive to a new prefix or directory`,
+        );
+      const catalog = await tenure.persist('reading the catalog', () =>
+        completeCatalog(source, opened.contents?.summary),
+      );
+      if (opened.contents !== null) checkCluster(target.address, opened.contents.summary, catalog);
+      return { catalog, opened };
+    };
+    const ask = ({ contents }: OpenedArchive): Promise<Verdict> =>
+      tenure.persist('the report to the cluster', () =>
+        this.#report({ writer, reports: contents?.summary.reports ?? 0 }),
+      );
+    const first = await open();
+    const retention = retentionOf(keepMs, first.opened.contents);
+    for (let isSaid = false; this.#checked(await ask(first.opened)) === null; isSaid = true) {
+      if (!isSaid)
+        onNotice(`standby: another archiver writes ${target.address}. This one would go on ${retention.text}`);
+      await tenure.sleep(this.#tuning.reportMs / 2);
+    }
+    // The previous archiver may have written until the claim was granted.
+    const { catalog, opened } = await open();
+    const verdict = this.#checked(await ask(opened));
+    if (verdict === null) throw ENDED;
+    if (opened.lastSequence === 0 && verdict.written === true) {
+      await this.#awaitMount(tenure, writer);
+      throw ENDED;
+    }
+    this.#hasSaidEmpty = false;
+    return { writer, reports: verdict.reports, catalog, opened };
+  }
+
+  /**
+   * Pauses because a target that has held an archive is empty, as when its mount is missing. A new archive there would hide
+   * the real one once the mount returns. The claim is given up, since a standby's host may have the mount.
+   */
+  async #awaitMount(tenure: Tenure, writer: string): Promise<void> {
+    const { onNotice, target } = this.#options;
+    const trouble = `${target.address} is empty, but has held an archive of this cluster. The archiver waits for its mount. Only if that archive is lost for good, let a new one begin with kvorum archive forget`;
+    if (!this.#hasSaidEmpty) onNotice(trouble);
+    this.#hasSaidEmpty = true;
+    await tenure.persist('the report to the cluster', () =>
+      this.#report({ writer, reports: 0, trouble, isLast: true }),
+    );
+    await tenure.sleep(this.#tuning.reportMs);
+  }
+
+  #report(report: Pick<Report, 'reports' | 'writer'> & Partial<Report>): Promise<Verdict> {
+    const { source, target } = this.#options;
+    return source.report({ target: target.address, restorableToMs: null, trouble: null, isLast: false, ...report });
+  }
+
+  /** Returns null for a standby. */
+  #checked(verdict: Verdict): Extract<Verdict, { kind: 'granted' }> | null {
+    if (verdict.kind !== 'foreign') return verdict.kind === 'granted' ? verdict : null;
+    const detail = `${this.#options.target.address} is the archive of a clone of this cluster, or of this cluster before its data directories were put back`;
+    throw new KvorumError('archive_of_other_cluster', detail);
+  }
+
+  async #write(tenure: Tenure, { catalog, opened, reports, writer: id }: Claim): Promise<void> {
+    const { clock, copyEveryMs, onNotice, source, target } = this.#options;
+    const { keepMs, text: keeping } = retentionOf(this.#options.keepMs, opened.contents);
+    // Only a whole chain expires, so a short window needs short chains.
+    const tuning = { ...this.#tuning, chainMs: Math.min(this.#tuning.chainMs, keepMs) };
+    for (const { message } of opened.damage) onNotice(`${message}; the archive goes on from the state before it`);
+    onNotice(`archiving cluster ${catalog.cluster} to ${target.address}, ${keeping}`);
+    const begun = {
+      cluster: catalog.cluster,
+      historyId: catalog.historyId,
+      fromMs: Math.ceil(catalog.completeMs),
+      catalogMs: 0,
+    };
+    const summary = { ...(opened.contents?.summary ?? begun), reports, keepMs };
+    let claimedMs = clock.monotonicMs();
+    const isClaimed = (): boolean => clock.monotonicMs() - claimedMs < CLAIM_MS;
+    const writer = new ArchiveWriter({ target, tenure, writer: id, keepMs, isClaimed, tuning }, opened, summary);
+    const chains = new Chains({ source, tenure, writer, tuning });
+    const follower = new CatalogFollower({
+      source,
+      tenure,
+      writer,
+      chains,
+      copyEveryMs,
+      catalogPollMs: tuning.catalogPollMs,
+    });
+    const report = async (isLast: boolean): Promise<void> => {
+      const { restorableToMs: toMs } = writer;
+      const restorableToMs = writer.isWhole ? toMs && Math.min(toMs, follower.copiesDueMs) : null;
+      const askedMs = clock.monotonicMs();
+      const verdict = await this.#report({
+        writer: id,
+        reports: writer.summary.reports,
+        restorableToMs,
+        trouble: tenure.trouble,
+        isLast,
+      });
+      if (verdict.kind !== 'granted') return tenure.end(); // The next claim tells a successor from a clone.
+      claimedMs = askedMs;
+      writer.summary = { ...writer.summary, reports: verdict.reports };
+    };
+    const keepReporting = async (): Promise<void> => {
+      for (await tenure.sleep(tuning.reportMs); !tenure.hasEnded; await tenure.sleep(tuning.reportMs))
+        await tenure.persist('the report to the cluster', () => report(false));
+    };
+    for (const task of [keepReporting(), follower.run(target.address), writer.expire(), writer.audit()])
+      tenure.spawn(task);
+    await writer.run();
+    if (tenure.failure !== null) throw tenure.failure as Error;
+    if (!this.#isStopped) return;
+    await writer.finish().catch(({ message }: Error) => onNotice(`the last entries are not stored: ${message}`));
+    await report(true).catch(() => undefined); // The claim then runs out.
+  }
+}

@@ -1,0 +1,196 @@
+import { Buffer } from 'node:buffer';
+import { createHash } from 'node:crypto';
+import type { SavedLibrary } from '../backup/format/documents.js';
+import { keyspaceIn, type SavedKeyspace } from '../backup/format/settings.js';
+import { KvorumError } from '../../base/errors/error.js';
+import { DROPS_MAX } from '../../replica/control/metadata/archive-notes.js';
+import { partitionName, type Chains } from './chains.js';
+import { recordsOf, type CatalogDocument, type Lifetime, type Summary } from './contents.js';
+import { freeMsOf } from './coverage.js';
+import type { ArchiveSource, Catalog } from './source.js';
+import type { Followed } from './succession.js';
+import type { Tenure } from './tenure.js';
+import type { ArchiveWriter } from './writer.js';
+
+export interface CatalogOptions {
+  readonly source: ArchiveSource;
+  readonly tenure: Tenure;
+  readonly writer: ArchiveWriter;
+  readonly chains: Chains;
+  /** The time between two reads of the catalog. */
+  readonly catalogPollMs: number;
+  /** The time between two copies of a leaderless keyspace. */
+  readonly copyEveryMs: number;
+}
+
+function hasLeader({ options: { engine } }: SavedKeyspace): boolean {
+  return engine === 'raft' || engine === 'semisync';
+}
+
+function partitionsOf({ options: { partitions = 1 } }: SavedKeyspace): number {
+  return Number(partitions);
+}
+
+/** Throws `archive_of_other_cluster` unless the archive is that of the catalog's cluster. */
+export function checkCluster(address: string, archived: Summary, { cluster, historyId }: Catalog): void {
+  const isKnown = historyId !== null && archived.historyId !== null;
+  if (cluster === archived.cluster && (!isKnown || historyId === archived.historyId)) return;
+  const whose =
+    cluster === archived.cluster
+      ? `another cluster named ${cluster}, or this one before a recovery`
+      : `cluster ${archived.cluster}`;
+  throw new KvorumError('archive_of_other_cluster', `${address} is the archive of ${whose}`);
+}
+
+/** Follows the keyspaces, users and libraries of the cluster, and copies its leaderless keyspaces. */
+export class CatalogFollower {
+  readonly #options: CatalogOptions;
+  #libraries: { readonly revision: number; readonly functions: readonly SavedLibrary[] } | null = null;
+  /** The ids of the lifetimes whose copies are under way. */
+  readonly #copying = new Set<string>();
+
+  constructor(options: CatalogOptions) {
+    this.#options = options;
+  }
+
+  /** The time at which the most overdue copy was missed twice; Infinity without leaderless keyspaces. */
+  get copiesDueMs(): number {
+    const { copyEveryMs, writer } = this.#options;
+    const lifetimes = recordsOf(writer, 'lifetime').filter((each) => !each.hasLeader && each.toMs === null);
+    return Math.min(...lifetimes.map((lifetime) => this.#copiedMs(lifetime) + 2 * copyEveryMs));
+  }
+
+  async run(address: string): Promise<void> {
+    const { catalogPollMs, source, tenure, writer } = this.#options;
+    for (; !tenure.hasEnded; await tenure.sleep(catalogPollMs)) {
+      const catalog = await tenure.persist('reading the catalog', () => completeCatalog(source, writer.summary));
+      checkCluster(address, writer.summary, catalog);
+      if (catalog.completeMs > writer.summary.catalogMs) await this.#record(catalog);
+      else this.#follow(catalog, writer.summary.catalogMs); // The chains go on while a clock is behind.
+    }
+  }
+
+  #follow({ settings }: Pick<Catalog, 'settings'>, nowMs: number): void {
+    const { chains, writer } = this.#options;
+    const lifetimes = recordsOf(writer, 'lifetime');
+    const followed = Object.entries(settings.keyspaces).flatMap(([keyspace, saved]): readonly Followed[] => {
+      const lifetime = lifetimes.find((each) => each.keyspace === keyspace && each.toMs === null);
+      const freeMs = freeMsOf(writer, keyspace);
+      return hasLeader(saved) ? [{ keyspace, partitions: partitionsOf(saved), lifetime, freeMs }] : [];
+    });
+    chains.follow(followed, nowMs);
+  }
+
+  async #record({ completeMs, drops, historyId, librariesRevision: revision, settings }: Catalog): Promise<void> {
+    const { source, tenure, writer } = this.#options;
+    const nowMs = Math.floor(completeMs);
+    // The chains do not wait for the target, and the lifetimes only count once `catalogMs` has passed their start.
+    await this.#recordLifetimes({ drops, settings }, nowMs);
+    this.#follow({ settings }, nowMs);
+    for (const lifetime of recordsOf(writer, 'lifetime')) {
+      const saved = keyspaceIn(settings.keyspaces, lifetime.keyspace);
+      if (!lifetime.hasLeader && lifetime.toMs === null && saved !== undefined) this.#copyIfDue(lifetime, nowMs);
+    }
+    if (this.#libraries?.revision !== revision)
+      this.#libraries = {
+        revision,
+        functions: await tenure.persist('reading the libraries', () => source.libraries()),
+      };
+    const document: CatalogDocument = { settings, functions: this.#libraries.functions };
+    const json = Buffer.from(JSON.stringify(document));
+    const sha256 = createHash('sha256').update(json).digest('hex');
+    const last = recordsOf(writer, 'catalog').at(-1);
+    if (last?.sha256 !== sha256 || writer.lost.has(last.id))
+      await writer.addBlob([json], (blob) =>
+        writer.put({ kind: 'catalog', id: writer.newId(), atMs: nowMs, sha256, blob }, nowMs),
+      );
+    writer.summary = { ...writer.summary, historyId: writer.summary.historyId ?? historyId, catalogMs: nowMs };
+  }
+
+  async #recordLifetimes({ drops, settings }: Pick<Catalog, 'drops' | 'settings'>, nowMs: number): Promise<void> {
+    const { source, tenure, writer } = this.#options;
+    const { catalogMs, dropRevision = 0 } = writer.summary;
+    const alive = recordsOf(writer, 'lifetime').filter(({ toMs }) => toMs === null);
+    const dropped = catalogMs === 0 ? [] : drops.filter(({ revision }) => revision > dropRevision);
+    const ended = alive.filter(({ hasLeader: hadLeader, keyspace, lineage }) => {
+      const saved = keyspaceIn(settings.keyspaces, keyspace);
+      if (saved === undefined || dropped.some((drop) => drop.keyspace === keyspace)) return true;
+      return hasLeader(saved) !== hadLeader || (lineage !== null && (saved.lineage ?? lineage) !== lineage);
+    });
+    const added = Object.entries(settings.keyspaces).filter(
+      ([name]) => !alive.some((lifetime) => lifetime.keyspace === name && !ended.includes(lifetime)),
+    );
+    // The first drop of a name has ended its known lifetime. Any other drop is of a keyspace that no catalog has shown.
+    const names = dropped.map(({ keyspace }) => keyspace);
+    const unseen = new Set(
+      names.filter((name, at) => names.indexOf(name) < at || !ended.some(({ keyspace }) => keyspace === name)),
+    );
+    // A full list may have lost drops, so every new keyspace may have had a predecessor.
+    if (dropped.length >= DROPS_MAX) for (const [name] of added) unseen.add(name);
+    if (ended.length + unseen.size > 0) {
+      // The catalog may show a drop that is later than its own time, but not later than that of the next one.
+      const next = await tenure.persist('reading the catalog', () => completeCatalog(source));
+      const toMs = Math.max(Math.ceil(next.completeMs), nowMs);
+      for (const lifetime of ended) writer.put({ ...lifetime, toMs, seenMs: catalogMs }, toMs + 1);
+      // An unseen keyspace has no chains, so its lifetime is a gap.
+      for (const keyspace of unseen) {
+        const known = { keyspace, lineage: null, hasLeader: true };
+        writer.put({ kind: 'lifetime', id: writer.newId(), ...known, fromMs: catalogMs, toMs }, toMs + 1);
+      }
+    }
+    for (const [keyspace, saved] of added) {
+      const known = { keyspace, lineage: saved.lineage ?? null, hasLeader: hasLeader(saved) };
+      writer.put({ kind: 'lifetime', id: writer.newId(), ...known, fromMs: catalogMs, toMs: null }, nowMs);
+    }
+    writer.summary = { ...writer.summary, dropRevision: Math.max(dropRevision, drops.at(-1)?.revision ?? 0) };
+  }
+
+  /** The time of the lifetime's last copy; its start if it has none, or that copy is lost. */
+  #copiedMs({ fromMs, keyspace }: Lifetime): number {
+    const { writer } = this.#options;
+    const last = recordsOf(writer, 'copy').findLast((copy) => copy.keyspace === keyspace);
+    if (last !== undefined && writer.lost.has(last.id)) return fromMs;
+    return Math.max(last?.atMs ?? 0, fromMs);
+  }
+
+  #copyIfDue(lifetime: Lifetime, nowMs: number): void {
+    const { copyEveryMs, tenure, writer } = this.#options;
+    const { fromMs, id, keyspace } = lifetime;
+    const copiedMs = this.#copiedMs(lifetime);
+    if (this.#copying.has(id) || (copiedMs > fromMs && nowMs - copiedMs < copyEveryMs)) return;
+    this.#copying.add(id);
+    const isLiving = (): boolean => recordsOf(writer, 'lifetime').some((each) => each.id === id && each.toMs === null);
+    const copied = tenure.persist(`the copy of ${keyspace}`, () => this.#copy(keyspace), isLiving);
+    tenure.spawn(copied.finally(() => this.#copying.delete(id)));
+  }
+
+  /** A copy counts from its end, so that a restore has no write that is later than its time. */
+  async #copy(keyspace: string): Promise<void> {
+    const { source, writer } = this.#options;
+    let atMs = 0;
+    async function* frames(): AsyncGenerator<Uint8Array, void, undefined> {
+      const before = keyspaceIn((await source.catalog()).settings.keyspaces, keyspace);
+      const partitions = before === undefined ? 1 : partitionsOf(before);
+      for (let partition = 0; partition < partitions; partition++)
+        yield* source.readCopy(partitionName(keyspace, partition, partitions));
+      const { completeMs, settings } = await completeCatalog(source);
+      const after = keyspaceIn(settings.keyspaces, keyspace);
+      if (after === undefined || after.lineage !== before?.lineage || partitionsOf(after) !== partitions)
+        throw new KvorumError('busy', `Keyspace ${keyspace} was split or dropped while it was copied`);
+      atMs = Math.max(Math.ceil(completeMs), writer.summary.catalogMs);
+    }
+    await writer.addBlob(frames(), (blob) =>
+      writer.put({ kind: 'copy', id: writer.newId(), keyspace, atMs, blob }, atMs),
+    );
+  }
+}
+
+/** Rejects unless the catalog is known to be current, and can be compared with the `archived` one. */
+export async function completeCatalog(source: ArchiveSource, archived?: Summary): Promise<Catalog> {
+  const catalog = await source.catalog();
+  // A replica may have yet to learn the id, but a cluster in memory never has one.
+  if (catalog.historyId === null && catalog.cluster === archived?.cluster && archived.historyId !== null)
+    throw new KvorumError('busy', 'The target is the archive of a cluster with a history id, and this one states none');
+  if (catalog.completeMs === 0) throw new KvorumError('no_leader', 'The system group has no quorum');
+  return catalog;
+}

@@ -1,0 +1,247 @@
+/** An archive as the source of `restore` and `export`: it is replayed into a temporary backup file. */
+import { accessSync, constants, createWriteStream, existsSync, readdirSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { pipeline } from 'node:stream/promises';
+import { Option } from 'commander';
+import { recordsOf, type Contents } from '../contents.js';
+import { planAt, reachOf, restorableSpans, type Choice } from '../coverage.js';
+import { BLOBS, originOf, SEGMENTS } from '../objects.js';
+import { backupAt } from '../replay.js';
+import { isDamage, openArchive } from '../segments.js';
+import { surveyArchive, type Survey } from '../survey.js';
+import type { ArchiveTarget } from '../target.js';
+import { systemClock } from '../../../base/clock.js';
+import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
+import { failureOf } from '../../../cli/failure.js';
+import { visible } from '../../../cli/output/visible.js';
+import { instant, localText, utcText } from '../../../cli/times.js';
+import { withBackups, type NamedFile } from '../../backup/backup-chain.js';
+import { bytesText, Progress } from '../../shared/progress.js';
+import { ScratchDisk, scratchFailure } from '../../shared/files/scratch-disk.js';
+import { isArchiveAddress, openTarget } from '../targets/targets.js';
+
+export interface Wanted {
+  /** The time to restore; the newest state if undefined. */
+  readonly at?: number | undefined;
+  /** All keyspaces if empty. */
+  readonly keyspaces: readonly string[];
+  /** See `BackupOptions`. */
+  readonly isForRestore: boolean;
+  /** True if users are wanted even from a damaged archive. */
+  readonly users?: boolean | undefined;
+  readonly warn: (warning: string) => void;
+}
+
+export function atOption(): Option {
+  const description = `for an archive: the time, such as 2027-03-02T14:02:59Z or '10 minutes ago'; local without a zone (default: the newest state)`;
+  return new Option('--at <time>', description).argParser((text) => instant(text, systemClock.wallMs()));
+}
+
+/** Whether the argument names a bucket, or a directory with segments. A replica's data directory has a `log` too. */
+export function isArchive(source: string): boolean {
+  if (isArchiveAddress(source)) return true;
+  try {
+    return readdirSync(join(source, SEGMENTS)).some((name) => originOf(SEGMENTS + name) !== null);
+  } catch (error) {
+    // An archive's folders are private, so another user finds the archive but cannot list it.
+    if ((error as NodeJS.ErrnoException).code === 'EACCES' && existsSync(join(source, BLOBS))) return true;
+    return false; // The reader of files and data directories reports the cause.
+  }
+}
+
+/** Throws `usage` if --at is given for a source that has only one time. */
+export function refuseTime(at: number | undefined, source?: string): void {
+  if (at === undefined) return;
+  try {
+    // A missing or unreadable path may well be meant as an archive, so its own error comes first.
+    if (source !== undefined && source !== '-' && statSync(source).isDirectory())
+      accessSync(source, constants.R_OK | constants.X_OK);
+  } catch (error) {
+    throw failureOf(error);
+  }
+  throw new KvorumError('usage', `--at needs an archive, and ${source ?? 'the running cluster'} is none`);
+}
+
+/** Throws `file_unusable` if a source that is no archive is a directory. */
+function refuseDirectory(source: string): void {
+  if (source === '-' || !existsSync(source) || !statSync(source).isDirectory()) return;
+  try {
+    accessSync(source, constants.R_OK | constants.X_OK);
+  } catch (error) {
+    throw failureOf(error);
+  }
+  const detail = `${source} is a directory that holds no archive: check its path and its mount, or name a backup file`;
+  throw new KvorumError('file_unusable', detail);
+}
+
+/** Gives `use` the backup files that the arguments of `restore` or `export` name, or the replayed state of an archive. */
+export async function withSources(
+  sources: readonly string[],
+  wanted: Wanted,
+  use: (files: readonly NamedFile[]) => Promise<void>,
+): Promise<void> {
+  const address = sources.find(isArchive);
+  if (address === undefined) {
+    for (const source of sources) refuseDirectory(source);
+    refuseTime(wanted.at, sources[0]);
+    return await withBackups(sources, use);
+  }
+  if (sources.length > 1) throw new KvorumError('usage', 'An archive is read alone, without further sources');
+  const disk = await ScratchDisk.create();
+  try {
+    const file = disk.pathOf('replayed.backup');
+    const name = await withArchive(address, async (target, found) => {
+      await replayTo(file, target, found, wanted);
+      return target.address;
+    });
+    await use([{ file, name }]);
+  } finally {
+    await disk.close();
+  }
+}
+
+/** Stands for contents that damage has made unreadable. They restore no time. */
+const NO_CONTENTS: Contents = {
+  summary: { cluster: '', historyId: null, reports: 0, fromMs: 1, catalogMs: 0 },
+  records: new Map(),
+  segments: [],
+};
+
+/** Opens an archive for reading. Throws if the target has none, or unless `allowsUnreadable`, if its contents are lost. */
+export async function withArchive<Result>(
+  address: string,
+  use: (target: ArchiveTarget, found: Survey) => Promise<Result>,
+  { allowsUnreadable = false } = {},
+): Promise<Result> {
+  const target = await openTarget(address);
+  try {
+    const { contents, damage } = await openArchive(target).catch((error: Error) =>
+      isDamage(error) ? { contents: null, damage: [error] } : Promise.reject(error),
+    );
+    if (contents !== null) return await use(target, { contents, damage });
+    if (allowsUnreadable && damage.length > 0) return await use(target, { contents: NO_CONTENTS, damage });
+    throw (
+      damage[0] ??
+      new KvorumError(
+        'time_not_archived',
+        `${target.address} holds no archive. Check the address, and the messages of kvorum archive run, which normally writes its first segment after 5 s`,
+      )
+    );
+  } finally {
+    target.close();
+  }
+}
+
+/** Runs a replay with stores in the temporary directory. */
+export async function withStores<Result>(
+  replay: (newStore: ScratchDisk['newRunStore']) => Promise<Result>,
+): Promise<Result> {
+  const disk = await ScratchDisk.create();
+  try {
+    return await replay(() => disk.newRunStore());
+  } catch (error) {
+    // The errors of a target are KvorumErrors, so that of a system call is from the temporary directory.
+    const cause = isKvorumError(error) && error.code === 'storage_failed' ? error : null;
+    throw cause !== null || (error as NodeJS.ErrnoException).syscall !== undefined ? scratchFailure(error) : error;
+  } finally {
+    await disk.close();
+  }
+}
+
+async function replayTo(file: string, target: ArchiveTarget, found: Survey, wanted: Wanted): Promise<void> {
+  const progress = new Progress();
+  const newestCatalog = ({ contents }: Survey): string | undefined => recordsOf(contents, 'catalog').at(-1)?.id;
+  const attempt = async (known: Survey): Promise<void> => {
+    const { contents, damage } = known;
+    const { at = Infinity, isForRestore, users, warn } = wanted;
+    const { choices, lacking } = choose(target, known, wanted);
+    const hasNewestUsers = found.damage.length === 0 && newestCatalog(known) === newestCatalog(found);
+    let [bytes, leases] = [0, 0];
+    const onProgress = (read: number): void => {
+      bytes += read;
+      progress.show(() => `replayed ${bytesText(bytes)}`);
+    };
+    const options = { target, contents, isForRestore, withUsers: hasNewestUsers || users === true, onProgress };
+    await withStores((newStore) =>
+      pipeline(
+        backupAt(choices, at, { ...options, newStore, onLease: () => leases++ }),
+        createWriteStream(file, { mode: 0o600 }),
+      ),
+    );
+    for (const line of timeLines(choices, at)) progress.line(visible(line));
+    for (const { message } of damage) warn(message);
+    if (lacking.length > 0) warn(`The archive has no complete state of ${lacking.join(', ')}, which is left out.`);
+    if (leases > 0) warn(`Locks and registrations are left out (${leases}), since their owners are of the past.`);
+    if (isForRestore && !hasNewestUsers)
+      warn('The damage may hide that users or tokens were revoked, so only --users restores any.');
+    for (const { end, place } of choices.flatMap((choice) => ('chains' in choice ? choice.chains : [])))
+      if (end === 'diverged')
+        warn(`${place.keyspace} may get writes that the cluster later lost by a forced promotion.`);
+  };
+  try {
+    await attempt(found).catch(async (error: unknown) => {
+      if (!isDamage(error) || (found.damage.length > 0 && wanted.at === undefined)) throw error;
+      // An older chain or copy may serve. If none does, the refusal names the nearest times that are left.
+      await attempt(await surveyArchive(target, found, () => progress.show(() => 'checking the archive')));
+    });
+  } finally {
+    progress.end();
+  }
+}
+
+/** Plans the replay. Throws unless the archive has the wanted time and keyspaces. */
+function choose(
+  { address }: ArchiveTarget,
+  { contents, damage }: Survey,
+  { at, keyspaces }: Wanted,
+): ReturnType<typeof planAt> {
+  const known = [...new Set(recordsOf(contents, 'lifetime').map(({ keyspace }) => keyspace))];
+  const unknown = keyspaces.find((name) => !known.includes(name));
+  if (unknown !== undefined)
+    throw new KvorumError('unknown_keyspace', `${address} has no keyspace ${unknown}; it has: ${known.join(', ')}`);
+  const plan = planAt(contents, at ?? Infinity, keyspaces);
+  const spans = restorableSpans(contents, keyspaces);
+  const isCovered =
+    at === undefined
+      ? damage.length === 0 && (plan.choices.length > 0 || plan.lacking.length === 0)
+      : spans.some(([from, to]) => from <= at && at <= to);
+  if (!isCovered) {
+    const why = damage
+      .map(({ message }) => `${message}. `)
+      .slice(0, 3)
+      .join('');
+    const what = at === undefined ? 'its newest state' : localText(at);
+    const isBegun = at !== undefined && at >= contents.summary.fromMs && at <= contents.summary.catalogMs;
+    const gap =
+      isBegun && plan.lacking.length > 0
+        ? `, which is in a gap of ${plan.lacking.join(', ')}; --keyspace restores others`
+        : '';
+    const detail = `${why}${address} cannot restore ${what}${gap}. ${nearestText(contents, keyspaces, at ?? Infinity)}`;
+    throw new KvorumError(damage.length > 0 ? 'archive_damaged' : 'time_not_archived', detail);
+  }
+  const absent = keyspaces.find((name) => !plan.choices.some(({ keyspace }) => keyspace === name));
+  if (absent === undefined) return plan;
+  const detail = `${address} has no keyspace ${absent} at that time. kvorum archive show lists the time before a drop`;
+  throw new KvorumError('time_not_archived', detail);
+}
+
+function nearestText(contents: Contents, keyspaces: readonly string[], atMs: number): string {
+  const spans = restorableSpans(contents, keyspaces);
+  const nearest = [spans.findLast(([, toMs]) => toMs < atMs)?.[1], spans.find(([fromMs]) => fromMs > atMs)?.[0]];
+  const options = nearest.flatMap((ms) => (ms === undefined ? [] : `--at ${utcText(ms)}`));
+  return options.length === 0 ? 'It has no restorable time' : `The nearest: ${options.join(' and ')}`;
+}
+
+/** States the time of the result, and that of each leaderless keyspace. */
+function timeLines(choices: readonly Choice[], atMs: number): readonly string[] {
+  const reachedMs = atMs === Infinity ? Math.min(...choices.filter((choice) => 'chains' in choice).map(reachOf)) : atMs;
+  const zoned = (ms: number): string => [...new Set([localText(ms), utcText(ms)])].join(' = ');
+  return [
+    ...(reachedMs === Infinity
+      ? []
+      : [`${atMs === Infinity ? 'the newest state, complete up to' : 'the state at'} ${zoned(reachedMs)}`]),
+    ...choices.flatMap((choice) =>
+      'copy' in choice ? `${choice.keyspace} has no leader: its copy of ${zoned(choice.copy.atMs)}` : [],
+    ),
+  ];
+}

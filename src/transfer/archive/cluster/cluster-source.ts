@@ -1,0 +1,232 @@
+/** A cluster as the source of an archive, through the routes under /admin/archive. */
+import type { Buffer } from 'node:buffer';
+import type { IncomingMessage } from 'node:http';
+import { json } from 'node:stream/consumers';
+import { bodiesOf, decodePage } from '../../../api/archive-frames.js';
+import { DOUBTFUL_BREAKS, type ArchiveSource, type Catalog, type PartitionSnapshot, type Verdict } from '../source.js';
+import type { SavedLibrary } from '../../backup/format/documents.js';
+import { FRAME, FrameDecoder } from '../../backup/format/frames.js';
+import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
+import { messageOf } from '../../../base/errors/is-error.js';
+import type { KvorumClient } from '../../../client/client.js';
+import type { Endpoint } from '../../../client/endpoints.js';
+import { query } from '../../../client/query.js';
+import type { Requests } from '../../../client/requests.js';
+
+/** The silence after which a poll goes to the next replica. */
+const POLL_MS = 3000;
+/** A stream may be silent for long, during a checkpoint or under backpressure. Pings show that its replica still runs. */
+const STREAM = { silenceMs: 600_000, pingEveryMs: 1000 } as const;
+/** The errors that every replica would give. */
+const FINAL: ReadonlySet<string> = new Set(['bad_request', 'forbidden', 'unauthenticated', 'unsupported_by_engine']);
+
+interface Request<Result> {
+  /** Requests with one subject stay at the replica that has served the last of them, since it retains the log. */
+  readonly subject: string;
+  readonly path: string;
+  /** Makes the request a POST. */
+  readonly body?: object;
+  readonly isStream?: true;
+  read(response: IncomingMessage): Promise<Result>;
+  /** Ranks a result that another replica may improve on, the best one with 0; -1 for any other result. */
+  poorness?(result: Result): number;
+}
+
+/** A body that breaks off or fails its checksum is a fault of the connection, and so worth a retry. */
+function brokenOff(error: unknown): KvorumError {
+  return new KvorumError('cannot_connect', `A replica's answer broke off: ${messageOf(error)}`, { cause: error });
+}
+
+async function* whole(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
+  try {
+    yield* chunks;
+  } catch (error) {
+    throw brokenOff(error);
+  }
+}
+
+/** Sends each request to one replica after another, until one serves it. */
+class Replicas {
+  readonly #requests: Requests;
+  readonly #lastServed = new Map<string, Endpoint>();
+
+  constructor(requests: Requests) {
+    this.#requests = requests;
+  }
+
+  async ask<Result>(request: Request<Result>): Promise<Result> {
+    const last = this.#lastServed.get(request.subject);
+    const candidates = new Set([
+      ...(last === undefined || last.isFailing ? [] : [last]),
+      ...this.#requests.readers(false),
+    ]);
+    const [poor, errors]: [Result[], KvorumError[]] = [[], []];
+    // The loop also visits the endpoints that redirects add.
+    for (const endpoint of candidates) {
+      try {
+        const response = await this.#open(endpoint, request);
+        if (typeof response === 'string') {
+          candidates.add(this.#requests.endpointAt(response));
+          continue;
+        }
+        const result = await request.read(response).catch((error: unknown) => Promise.reject(brokenOff(error)));
+        endpoint.succeeded(null);
+        const rank = request.poorness?.(result) ?? -1;
+        if (rank >= 0) poor[rank] = result;
+        else {
+          this.#lastServed.set(request.subject, endpoint);
+          return result;
+        }
+      } catch (error) {
+        if (!isKvorumError(error) || FINAL.has(error.code)) throw error;
+        if (error.code === 'cannot_connect' || error.code === 'read_timeout') this.#requests.avoid(endpoint);
+        errors.push(error);
+      }
+    }
+    this.#lastServed.delete(request.subject);
+    // `poor` has holes at the ranks that no replica has given, and `Object.values` skips them.
+    if (poor.length > 0) return Object.values(poor)[0] as Result;
+    throw failureOf(errors);
+  }
+
+  /** Resolves to the response, or to the address that it redirects to. */
+  async #open(endpoint: Endpoint, { body, isStream, path }: Request<unknown>): Promise<IncomingMessage | string> {
+    if (isStream !== true) return await this.#requests.openOnce(endpoint, path, { body, timeoutMs: POLL_MS });
+    const hung = new AbortController();
+    const stopPings = pingUntilStopped(endpoint, () => hung.abort());
+    try {
+      const options = { timeoutMs: STREAM.silenceMs, signal: hung.signal };
+      const response = await this.#requests.openOnce(endpoint, path, options);
+      if (typeof response === 'string') stopPings();
+      else {
+        hung.signal.addEventListener('abort', () => response.destroy(new Error(`${endpoint.base} does not answer`)));
+        response.once('close', stopPings);
+      }
+      return response;
+    } catch (error) {
+      stopPings();
+      throw error;
+    }
+  }
+}
+
+function pingUntilStopped({ caller }: Endpoint, onSilent: () => void): () => void {
+  const ping = {
+    method: 'GET',
+    path: '/livez',
+    headers: {},
+    body: null,
+    timeoutMs: POLL_MS,
+    background: true,
+  } as const;
+  let isStopped = false;
+  const timer = setTimeout(() => {
+    caller.send(ping).then(
+      () => isStopped || timer.refresh(),
+      () => isStopped || onSilent(),
+    );
+  }, STREAM.pingEveryMs).unref();
+  return () => {
+    isStopped = true;
+    clearTimeout(timer);
+  };
+}
+
+/** The most telling error of a request that no replica has served. */
+function failureOf(errors: readonly KvorumError[]): KvorumError {
+  const others = errors.filter(({ code }) => code !== 'route_not_found');
+  const answered = others.find(({ code }) => code !== 'cannot_connect');
+  if (answered !== undefined) return answered;
+  if (others.length < errors.length) {
+    const detail = 'The replicas run a release without archives: upgrade all of them';
+    return new KvorumError(others.length === 0 ? 'unsupported_operation' : 'busy', detail);
+  }
+  return others[0] ?? new KvorumError('not_member', 'No replica holds the partition at the moment');
+}
+
+async function snapshotOf(response: IncomingMessage): Promise<PartitionSnapshot> {
+  const bodies = bodiesOf(response);
+  const head = JSON.parse(String((await bodies.next()).value)) as Pick<
+    PartitionSnapshot,
+    'cursor' | 'origin' | 'place'
+  >;
+  return { ...head, chunks: whole(bodies), close: () => void response.destroy() };
+}
+
+async function catalogOf(response: IncomingMessage): Promise<Catalog> {
+  const body = (await json(response)) as Pick<Catalog, 'cluster' | 'drops' | 'settings'> & Record<string, unknown>;
+  return {
+    cluster: body.cluster,
+    historyId: body['history_id'] as string | null,
+    completeMs: Number(body['complete_ms']),
+    settings: body.settings,
+    drops: body.drops,
+    librariesRevision: Number(body['libraries_revision']),
+  };
+}
+
+async function* copyOf(replicas: Replicas, partition: string): AsyncGenerator<Uint8Array> {
+  const reads = { collections: 'true', expiring_fields: 'true', long_keys: 'true', moving: 'false' };
+  const path = `/admin/backup${query({ keyspace: partition, ...reads })}`;
+  const read = (response: IncomingMessage): Promise<AsyncIterable<Buffer>> => Promise.resolve(response);
+  yield* whole(framesOfPart(await replicas.ask({ subject: partition, path, isStream: true, read })));
+}
+
+async function* framesOfPart(stream: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
+  const decoder = new FrameDecoder();
+  let isWhole = false;
+  for await (const chunk of stream) {
+    for (const { bytes, kind } of decoder.read(chunk)) {
+      isWhole = kind === FRAME.partEnd;
+      yield bytes;
+    }
+  }
+  if (!isWhole) throw new Error('its last frame is missing');
+}
+
+export function clusterSource(client: KvorumClient): ArchiveSource {
+  // The choice of replicas is no part of the client's public interface.
+  const replicas = new Replicas(client['requests']);
+  return {
+    catalog: () =>
+      replicas.ask({
+        subject: '',
+        path: '/admin/archive/catalog',
+        read: catalogOf,
+        poorness: ({ completeMs }) => (completeMs === 0 ? 0 : -1),
+      }),
+    libraries: () =>
+      replicas.ask({
+        subject: '',
+        path: '/admin/archive/libraries',
+        read: async (response) => ((await json(response)) as { readonly libraries: SavedLibrary[] }).libraries,
+      }),
+    report: ({ isLast, restorableToMs, trouble, ...report }) =>
+      replicas.ask({
+        subject: '',
+        path: '/admin/archive/report',
+        body: {
+          ...report,
+          last: isLast,
+          ...(restorableToMs !== null && { restorable_to_ms: Math.floor(restorableToMs) }),
+          ...(trouble !== null && trouble !== '' && { trouble: trouble.slice(0, 1000) }),
+        },
+        read: (response) => json(response) as Promise<Verdict>,
+      }),
+    openSnapshot: (partition, prefersOrigin) =>
+      replicas.ask({
+        subject: partition,
+        path: `/admin/archive/snapshot${query({ partition, origin: prefersOrigin === true ? 'true' : undefined })}`,
+        isStream: true,
+        read: snapshotOf,
+      }),
+    readLog: (partition, { group, index, term, termId }) =>
+      replicas.ask({
+        subject: partition,
+        path: `/admin/archive/log${query({ partition, group, index, term, term_id: termId })}`,
+        read: decodePage,
+        poorness: (page) => (typeof page === 'string' ? DOUBTFUL_BREAKS.indexOf(page) : -1),
+      }),
+    readCopy: (partition) => copyOf(replicas, partition),
+  };
+}

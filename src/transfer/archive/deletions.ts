@@ -1,0 +1,90 @@
+/** Finds the commands in a log that delete many keys at once, so that an operator can restore the time before them. */
+import { Buffer } from 'node:buffer';
+import { FLUSHES } from '../../access/denied-commands.js';
+import { stringOf } from '../../commands/arguments.js';
+import { decodeBatch } from '../../kv/batch-reader.js';
+import { uncompressBatch } from '../../kv/compressed-batch.js';
+import { recordsOf, type Chain, type Deletion } from './contents.js';
+import { DELETION_RECORD } from './source.js';
+import type { ArchiveWriter } from './writer.js';
+
+const DETAIL_BYTES_MAX = 300;
+
+export function deletionIn(payload: Uint8Array): Pick<Deletion, 'action' | 'detail'> | null {
+  const batch = uncompressBatch(payload);
+  const bytes = Buffer.from(batch.buffer, batch.byteOffset, batch.length);
+  // Decoding every batch would cost the archiver more than all its other work.
+  if (![...FLUSHES, DELETION_RECORD].some((name) => bytes.includes(name, 0, 'latin1'))) return null;
+  const decoded = decodeBatch(batch);
+  for (const { args, name } of decoded.ok ? decoded.commands.flatMap(({ calls }) => calls?.list ?? []) : []) {
+    if (FLUSHES.includes(name)) return { action: 'flush', detail: '' };
+    if (name === 'private.set' && stringOf(args[0]).startsWith(DELETION_RECORD))
+      return { action: 'range', detail: Buffer.from(args[1] ?? []).toString('utf8', 0, DETAIL_BYTES_MAX) };
+  }
+  return null;
+}
+
+/** The partitions of one command are taken to delete within this time of each other. */
+const SAME_COMMAND_MS = 1000;
+/** Flushes of two keyspaces that are this close count as one FLUSHALL, with which the writes between them are concurrent. */
+const CONCURRENT_MS = 100;
+const RECENT_MAX = 64;
+/** Every full segment repeats the list, and a test suite may flush all day. */
+const LISTED_MAX = 2000;
+
+export interface FoundDeletion extends Pick<Deletion, 'action' | 'beforeMs' | 'detail'> {
+  /** The timestamp that the deletion's batch has in the log. */
+  readonly stampMs: number;
+  /** The time of the chain's batch before that one. */
+  readonly writtenMs: number;
+}
+
+/** Lists each command once, though every partition logs it. */
+export class DeletionList {
+  readonly #writer: ArchiveWriter;
+  /** The latest commands, each with its timestamp in the partitions that have shown it, and the time of their last earlier batch. */
+  readonly #recent: { record: Deletion; writtenMs: number; readonly stamps: Map<string, number> }[] = [];
+
+  constructor(writer: ArchiveWriter) {
+    this.#writer = writer;
+  }
+
+  add({ keyspace, partition }: Chain['place'], { stampMs, writtenMs, ...found }: FoundDeletion): void {
+    const name = `${keyspace}/${partition}`;
+    // A FLUSHALL is logged like one FLUSHDB per keyspace. Flushes that are further apart share a row only if no write lies between them.
+    const losesWrites = (other: { readonly record: Deletion; readonly writtenMs: number }): boolean =>
+      !other.record.keyspaces.includes(keyspace) &&
+      Math.abs(found.beforeMs - other.record.beforeMs) > CONCURRENT_MS &&
+      Math.max(writtenMs, other.writtenMs) > Math.min(found.beforeMs, other.record.beforeMs);
+    // During a renewal two chains of a partition show the same entry.
+    let command = this.#recent
+      .filter((each) => !losesWrites(each))
+      .find(
+        ({ record: { action, beforeMs, detail }, stamps }) =>
+          action === found.action &&
+          detail === found.detail &&
+          Math.abs(beforeMs - found.beforeMs) < SAME_COMMAND_MS &&
+          (stamps.get(name) ?? stampMs) === stampMs,
+      );
+    if (command === undefined) {
+      command = {
+        record: { kind: 'deletion', id: this.#writer.newId(), keyspaces: [], ...found },
+        writtenMs,
+        stamps: new Map(),
+      };
+      if (this.#recent.push(command) > RECENT_MAX) this.#recent.shift();
+      // The oldest record stays in the segments until the next full one.
+      for (const { id } of recordsOf(this.#writer, 'deletion').slice(0, 1 - LISTED_MAX))
+        this.#writer.records.delete(id);
+    }
+    const { beforeMs, keyspaces } = command.record;
+    command.stamps.set(name, stampMs);
+    command.writtenMs = Math.max(command.writtenMs, writtenMs);
+    command.record = {
+      ...command.record,
+      keyspaces: [...new Set([...keyspaces, keyspace])].sort(),
+      beforeMs: Math.min(beforeMs, found.beforeMs),
+    };
+    this.#writer.put(command.record, found.beforeMs);
+  }
+}

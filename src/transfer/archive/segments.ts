@@ -1,0 +1,149 @@
+/** A segment holds the changes to an archive's contents, and the new entries of all partitions (FORMAT.md). */
+import { Buffer } from 'node:buffer';
+import { isKvorumError, type KvorumError } from '../../base/errors/error.js';
+import { ByteReader } from '../../kv/byte-reader.js';
+import { ByteWriter } from '../../kv/byte-writer.js';
+import { lengthOf } from './blobs.js';
+import { withSegment, type ArchiveRecord, type Contents, type SegmentRange, type Summary } from './contents.js';
+import { originOf, readObject, sealObject, segmentName, SEGMENTS, type Origin } from './objects.js';
+import type { LoggedBatch } from './source.js';
+import type { ArchiveTarget } from './target.js';
+
+export interface SegmentHead {
+  /** The name of the segment that this one continues; null for the first. */
+  readonly previous: string | null;
+  readonly summary: Summary;
+  /** The new and changed records. A **full** segment has all records instead, and `segments` lists those before it. */
+  readonly records: readonly ArchiveRecord[];
+  readonly segments?: readonly SegmentRange[];
+}
+
+/** The batches among a chain's entries after the index `after`, up to `last`. */
+export interface Block {
+  readonly chain: string;
+  readonly after: number;
+  readonly last: number;
+  readonly batches: Uint8Array;
+}
+
+export interface Segment extends SegmentHead {
+  readonly blocks: readonly Block[];
+}
+
+type StoredHead = SegmentHead & { readonly blocks: readonly (readonly [string, number, number, bytes: number])[] };
+
+/** Encodes batches, whose times do not fall. */
+export function encodeBatches(batches: readonly LoggedBatch[]): Uint8Array {
+  const writer = new ByteWriter();
+  let lastMs = 0;
+  for (const { payload, timeMs } of batches) {
+    writer.varint(timeMs - lastMs);
+    writer.varint(payload.length);
+    writer.bytes(payload, 0, payload.length);
+    lastMs = timeMs;
+  }
+  return writer.take();
+}
+
+export function* batchesOf({ batches }: Block): Generator<LoggedBatch, void, undefined> {
+  const reader = new ByteReader(batches);
+  for (let timeMs = 0; !reader.done;) {
+    timeMs += reader.varint();
+    yield { timeMs, payload: batches.subarray(reader.take(reader.varint()), reader.at) };
+  }
+}
+
+export function sealSegment(name: string, { blocks, ...head }: Segment): Buffer {
+  const stored: StoredHead = {
+    ...head,
+    blocks: blocks.map(({ after, batches, chain, last }) => [chain, after, last, batches.length]),
+  };
+  const json = Buffer.from(JSON.stringify(stored));
+  return sealObject(name, [lengthOf(json), json, ...blocks.map(({ batches }) => batches)]);
+}
+
+/** Rejects like `readObject`. */
+export async function readSegment(target: ArchiveTarget, name: string): Promise<Segment> {
+  const content = await readObject(target, name);
+  let at = 4 + content.readUInt32LE(0);
+  const head = JSON.parse(content.toString('utf8', 4, at)) as StoredHead;
+  const blocks = head.blocks.map(([chain, after, last, bytes]) => ({
+    chain,
+    after,
+    last,
+    batches: content.subarray(at, (at += bytes)),
+  }));
+  return { ...head, blocks };
+}
+
+export function isDamage(error: unknown): error is KvorumError {
+  return isKvorumError(error) && error.code === 'archive_damaged';
+}
+
+/** The names of the segments with numbers from `first` to `last`. */
+export function* segmentsBetween(
+  { segments }: Contents,
+  first: number,
+  last: number,
+): Generator<string, void, undefined> {
+  for (const [writer, from, to] of segments)
+    for (let sequence = Math.max(from, first); sequence <= Math.min(to, last); sequence++)
+      yield segmentName({ sequence, writer });
+}
+
+export interface OpenedArchive {
+  /** Null if the target holds no readable archive. */
+  readonly contents: Contents | null;
+  /** The unreadable segments after which `contents` could not be continued, the earliest last. */
+  readonly damage: readonly KvorumError[];
+  /** The highest number of any segment in the target; 0 if it has none. */
+  readonly lastSequence: number;
+}
+
+/**
+ * Reads the newest contents: from the last segment back to a full one. If one of those is damaged, the contents are
+ * those before it. Rejects with `archive_damaged` if there are intact segments, and none of them can be used.
+ */
+export async function openArchive(target: ArchiveTarget): Promise<OpenedArchive> {
+  const listed: Origin[] = [];
+  for await (const { name } of target.list(SEGMENTS)) {
+    const origin = originOf(name);
+    if (origin !== null) listed.push(origin);
+  }
+  listed.sort((one, other) => other.sequence - one.sequence || (one.writer < other.writer ? -1 : 1));
+  const lastSequence = listed[0]?.sequence ?? 0;
+  const damage: KvorumError[] = [];
+  const tried = new Set<string>();
+  let hasIntact = false;
+  for (const newest of listed) {
+    const heads: (readonly [Origin, SegmentHead])[] = [];
+    try {
+      for (let origin: Origin | null = newest; origin !== null && !tried.has(segmentName(origin));) {
+        tried.add(segmentName(origin));
+        const { blocks: _blocks, ...head }: Segment = await readSegment(target, segmentName(origin));
+        heads.unshift([origin, head]);
+        hasIntact = true;
+        if (head.segments !== undefined) return { contents: contentsOf(head, heads), damage, lastSequence };
+        origin = originOf(head.previous ?? '');
+      }
+    } catch (error) {
+      if (!isDamage(error)) throw error;
+      damage.push(error);
+    }
+  }
+  const cause = damage.at(-1);
+  if (hasIntact && cause !== undefined) throw cause;
+  return { contents: null, damage, lastSequence };
+}
+
+/** Applies the heads, which begin with the `full` one. */
+function contentsOf(full: SegmentHead, heads: readonly (readonly [Origin, SegmentHead])[]): Contents {
+  const records = new Map<string, ArchiveRecord>();
+  let { segments = [], summary } = full;
+  for (const [{ sequence, writer }, head] of heads) {
+    for (const record of head.records) records.set(record.id, record);
+    segments = withSegment(segments, writer, sequence);
+    ({ summary } = head);
+  }
+  return { summary, records, segments };
+}

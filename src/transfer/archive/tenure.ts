@@ -1,0 +1,100 @@
+import { toKvorumError } from '../../base/errors/error.js';
+import type { Clock } from '../../base/clock.js';
+import type { Scheduler } from '../../base/scheduler.js';
+
+/** The pauses between the attempts at one step. */
+const RETRY_MS = { first: 100, last: 2000 } as const;
+/** A step that fails for less than this, as during an election, is not worth a message. */
+const QUIET_MS = 5000;
+
+export interface TenureOptions {
+  readonly clock: Clock;
+  readonly scheduler: Pick<Scheduler, 'after'>;
+  /** Tells the operator what happens. */
+  readonly onNotice: (text: string) => void;
+}
+
+/** Thrown by the waits of a tenure that has ended. */
+export const ENDED = new Error('the archiver has stopped writing');
+
+/** The time in which one archiver holds the claim to an archive. It runs the archiver's tasks, and keeps their errors. */
+export class Tenure {
+  hasEnded = false;
+  /** The first error of a spawned task. */
+  failure: unknown = null;
+  readonly options: TenureOptions;
+  readonly #sleepers = new Set<() => void>();
+  /** The steps that are failing, by their descriptions. */
+  readonly #troubles = new Map<string, { readonly sinceMs: number; text: string | null }>();
+
+  constructor(options: TenureOptions) {
+    this.options = options;
+  }
+
+  /** The oldest error that has lasted; null if there is none. */
+  get trouble(): string | null {
+    return [...this.#troubles.values()].find(({ text }) => text !== null)?.text ?? null;
+  }
+
+  /** Resolves after `delayMs`, or when the tenure ends. */
+  sleep(delayMs: number): Promise<void> {
+    if (this.hasEnded) return Promise.resolve();
+    return new Promise((resolve) => {
+      const wake = (): void => {
+        cancel();
+        this.#sleepers.delete(wake);
+        resolve();
+      };
+      const cancel = this.options.scheduler.after(delayMs, wake);
+      this.#sleepers.add(wake);
+    });
+  }
+
+  /** Repeats `step` until it succeeds. Rejects with ENDED once the tenure has ended, or `isWanted` is false. */
+  async persist<T>(what: string, step: () => Promise<T>, isWanted = (): boolean => true): Promise<T> {
+    try {
+      for (
+        let pauseMs: number = RETRY_MS.first;
+        !this.hasEnded && isWanted();
+        pauseMs = Math.min(2 * pauseMs, RETRY_MS.last)
+      ) {
+        try {
+          const result = await step();
+          if (typeof this.#troubles.get(what)?.text === 'string') this.options.onNotice(`${what} works again`);
+          return result;
+        } catch (error) {
+          if (error === ENDED) break;
+          this.#onFailed(what, error);
+        }
+        await this.sleep(pauseMs);
+      }
+      throw ENDED;
+    } finally {
+      this.#troubles.delete(what);
+    }
+  }
+
+  #onFailed(what: string, error: unknown): void {
+    const nowMs = this.options.clock.monotonicMs();
+    const trouble = this.#troubles.get(what) ?? { sinceMs: nowMs, text: null };
+    this.#troubles.set(what, trouble);
+    const { message, spec } = toKvorumError(error);
+    if (this.hasEnded || (spec.retry !== 'never' && nowMs - trouble.sinceMs < QUIET_MS)) return;
+    if (trouble.text === null) this.options.onNotice(`${what} fails: ${message}`);
+    trouble.text = `${what} fails: ${message}`;
+  }
+
+  /** Runs a task in the background. An error that it does not handle ends the tenure. */
+  spawn(task: Promise<unknown>): void {
+    task.catch((error: unknown) => {
+      if (error === ENDED) return;
+      this.failure ??= error;
+      this.end();
+    });
+  }
+
+  end(): void {
+    this.hasEnded = true;
+    for (const wake of this.#sleepers) wake();
+  }
+}

@@ -1,0 +1,58 @@
+import type { KeyspaceConfig } from '../../../config/topology.js';
+import type { SavedUsers } from './access.js';
+
+/** The options of a keyspace, as under `keyspaces.<name>` in a topology file. */
+export type KeyspaceOptions = Readonly<Record<string, string | number | boolean>>;
+
+export interface SavedKeyspace {
+  readonly options: KeyspaceOptions;
+  /** The Redis database number; absent up to release 0.3. */
+  readonly database?: number;
+  /** Identifies the cluster and this creation of the keyspace; absent if the replica does not know it. */
+  readonly lineage?: string;
+  /** Set with `reads: leader`, which release 0.9 also saved as its default. */
+  readonly chose_leader_reads?: true;
+}
+
+export interface SavedAccess extends SavedUsers {
+  /** Identifies the cluster that these users belong to; null if it never had a user. Without it, the restore of 0.9 brings back revoked tokens. */
+  readonly realm: string | null;
+  /** False if the replica could not confirm that it has the latest changes to users. */
+  readonly current: boolean;
+  /** True if the cluster can restore users that are denied commands. */
+  readonly takes_denials?: true;
+  /** True if the cluster can restore users with rules about commands and channels. */
+  readonly takes_rules?: true;
+}
+
+/** Users, tokens and keyspace options: the answer of GET /admin/backup/settings. */
+export interface ClusterSettings {
+  readonly keyspaces: Readonly<Record<string, SavedKeyspace>>;
+  /** The values of CONFIG SET; absent if there are none. */
+  readonly redis?: Readonly<Record<string, string>>;
+  /** True if the cluster requires authentication. */
+  readonly protected: boolean;
+  readonly access: SavedAccess;
+}
+
+/** The options from which `keyspaceFrom` makes this configuration again, apart from its database number. */
+export function optionsOf({ database: _database, name: _name, placement, ...config }: KeyspaceConfig): KeyspaceOptions {
+  const options = {
+    ...config,
+    choseLeaderReads: null, // Not an option.
+    switchedFrom: null, // A restore writes the keys anew.
+    ...(placement !== undefined && {
+      [placement.perRegion ? 'replicasPerRegion' : 'replicationFactor']: placement.copies,
+      leaderRegion: placement.leaderRegion,
+    }),
+  };
+  return Object.fromEntries(Object.entries(options).filter(([, value]) => value !== null)) as KeyspaceOptions;
+}
+
+/** Looks up a saved keyspace by own property, so that a name such as `constructor` is safe. */
+export function keyspaceIn(
+  keyspaces: ClusterSettings['keyspaces'] | undefined,
+  name: string,
+): SavedKeyspace | undefined {
+  return keyspaces !== undefined && Object.hasOwn(keyspaces, name) ? keyspaces[name] : undefined;
+}

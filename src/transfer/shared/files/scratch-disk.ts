@@ -1,0 +1,77 @@
+import { mkdirSync } from 'node:fs';
+import { mkdtemp } from 'node:fs/promises';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { logIndex, term } from '../../../base/brand.js';
+import { KvorumError } from '../../../base/errors/error.js';
+import { systemScheduler } from '../../../base/scheduler.js';
+import { UNKNOWN_MEMBERSHIP } from '../../../engines/raft/membership.js';
+import { nodeFileSystem } from '../../../storage/node-file-system.js';
+import { RunHost, RunStore } from '../../../storage/runs/index.js';
+import type { CheckpointChange, CheckpointMark, CheckpointReader, KeyRange } from '../../../storage/storage.js';
+import { failureOf } from '../../../cli/failure.js';
+import { temporary } from './temporary.js';
+
+/** A placeholder for the checkpoint mark, which only recovery reads: a scratch store is never reopened. */
+const MARK: CheckpointMark = {
+  index: logIndex(0),
+  term: term(0),
+  membership: { index: logIndex(0), membership: UNKNOWN_MEMBERSHIP },
+  meta: new Uint8Array(0),
+};
+
+/** An ordered map of byte strings that may be larger than memory. */
+export interface ScratchStore {
+  readonly reader: CheckpointReader;
+  write(changes: Iterable<CheckpointChange>, dropped?: readonly KeyRange[]): Promise<void>;
+}
+
+/** The error of a failed write to the temporary directory. */
+export function scratchFailure(cause: unknown): KvorumError {
+  const detail = `${tmpdir()} cannot be written (TMPDIR names another directory): ${failureOf(cause).message}`;
+  return new KvorumError('system_failed', detail, { cause });
+}
+
+/** Run stores in a temporary directory, which is removed when the disk is closed or the process ends. */
+export class ScratchDisk {
+  readonly #directory: string;
+  readonly #remove: () => void;
+  readonly #host = new RunHost({ fs: nodeFileSystem, scheduler: systemScheduler, jobs: 'thread' });
+  readonly #stores: RunStore[] = [];
+
+  private constructor(directory: string) {
+    this.#directory = directory;
+    this.#remove = temporary(directory);
+  }
+
+  static async create(): Promise<ScratchDisk> {
+    return new ScratchDisk(await mkdtemp(join(tmpdir(), 'kvorum-import-')));
+  }
+
+  /** A path for a file that is removed with the disk. */
+  pathOf(name: string): string {
+    return join(this.#directory, name);
+  }
+
+  /** An empty store, which is closed with the disk. */
+  newRunStore(): RunStore {
+    const directory = join(this.#directory, String(this.#stores.length));
+    mkdirSync(directory);
+    const store = new RunStore(this.#host, directory);
+    this.#stores.push(store);
+    return store;
+  }
+
+  newStore(): ScratchStore {
+    const store = this.newRunStore();
+    const write: ScratchStore['write'] = (changes, dropped) =>
+      store.write(MARK, changes, dropped).catch((cause: unknown) => Promise.reject(scratchFailure(cause)));
+    return { reader: store, write };
+  }
+
+  async close(): Promise<void> {
+    for (const store of this.#stores) await store.close();
+    await this.#host.close();
+    this.#remove();
+  }
+}

@@ -1,0 +1,214 @@
+import { Buffer } from 'node:buffer';
+import { execFile } from 'node:child_process';
+import { once } from 'node:events';
+import { cpSync, readFileSync } from 'node:fs';
+import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
+import type { AddressInfo } from 'node:net';
+import { join } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { inspect, promisify } from 'node:util';
+import t, { type Test } from 'tap';
+import { S3Target } from '../../../../src/transfer/archive/targets/s3-target.js';
+import { openTarget } from '../../../../src/transfer/archive/targets/targets.js';
+import { exactly } from '../../../fixtures/patterns.js';
+import { s3Environment, SECRET_KEY, useS3Environment, type Environment } from '../../../fixtures/s3-server.js';
+import { testDirectory } from '../../../fixtures/test-directory.js';
+import { listing, opened, textOf } from './contract.js';
+
+t.setTimeout(120_000);
+const ADDRESS = 's3://bucket/shop';
+const CONTENT = Buffer.from('x');
+const SOURCES = fileURLToPath(new URL('../../../../src', import.meta.url));
+
+interface Fake {
+  readonly requests: IncomingMessage[];
+  readonly environment: Environment;
+}
+
+/** Points the client at a server that answers as `answer` says, for the faults that real servers do not show on demand. */
+async function fakeServer(
+  t: Test,
+  answer: (response: ServerResponse, request: IncomingMessage) => void,
+): Promise<Fake> {
+  const requests: IncomingMessage[] = [];
+  const server = createServer((request, response) => {
+    requests.push(request);
+    request.resume().on('end', () => answer(response, request));
+  });
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  t.teardown(() => server.close().closeAllConnections());
+  const environment = { ...s3Environment((server.address() as AddressInfo).port), AWS_MAX_ATTEMPTS: '1' };
+  useS3Environment(environment);
+  return { requests, environment };
+}
+
+function refuse(response: ServerResponse, status: number, code: string, message = 'No'): void {
+  response.writeHead(status).end(`<Error><Code>${code}</Code><Message>${message}</Message></Error>`);
+}
+
+const accept = (response: ServerResponse): void => void response.writeHead(200, { etag: '"1"' }).end();
+
+async function failsEveryCall(t: Test, target: S3Target, failure: Record<'code' | 'message', RegExp>): Promise<void> {
+  t.teardown(() => target.close());
+  const calls = [target.put('log/1', CONTENT), target.get('log/1'), listing(target, 'log/'), target.delete(['log/1'])];
+  await Promise.all(calls.map((call: Promise<unknown>) => t.rejects(call, failure)));
+}
+
+t.test('a wrong address or endpoint is refused, and not repeated', async (t) => {
+  const { environment, requests } = await fakeServer(t, accept);
+  const refusal = { code: exactly('usage'), message: /^(?!.*hunter)/ };
+  const secrets = ['ann:hunter2@bucket/p', 'ann:hunter/2@bucket', 'hunter2@bucket', 'bucket/p?secret=hunter2'];
+  for (const rest of [...secrets, '', '/shop', 'bucket//shop', 'bucket/shop/../shop2', 'bucket/a\nb']) {
+    await t.rejects(openTarget(`s3://${rest}`), refusal, JSON.stringify(rest));
+  }
+  const host = environment['AWS_ENDPOINT_URL']?.slice('http://'.length);
+  for (const endpoint of [`http://ann:hunter2@${host}`, host]) {
+    useS3Environment({ ...environment, AWS_ENDPOINT_URL: endpoint });
+    await t.rejects(openTarget(ADDRESS), refusal);
+  }
+  t.equal(requests.length, 0);
+});
+
+t.test('a write names the bucket in its path, and has no condition or newer checksum', async (t) => {
+  const { environment, requests } = await fakeServer(t, accept);
+  // The client uses the path for any IP address, so only a name shows the setting.
+  const endpoint = environment['AWS_ENDPOINT_URL']?.replace('127.0.0.1', 'localhost');
+  useS3Environment({ ...environment, AWS_ENDPOINT_URL: endpoint });
+  await (await opened(t, ADDRESS)).put('log/1', CONTENT);
+  const [{ headers, url }] = requests as [IncomingMessage];
+  t.matchStrict(url, /^\/bucket\/shop\/log\/1(?:\?|$)/);
+  t.matchStrict(headers.authorization, /Credential=test-access-key\/\d+\/us-east-1\/s3\//);
+  t.notMatch(Object.keys(headers).join(' '), /\bif-|checksum/);
+});
+
+t.test('the region, the endpoint and the keys may come from a profile', async (t) => {
+  const { environment, requests } = await fakeServer(t, accept);
+  const settings = `region=eu-north-1\nendpoint_url=${environment['AWS_ENDPOINT_URL']}\naws_access_key_id=ann\naws_secret_access_key=b`;
+  const profile = {
+    ...environment,
+    AWS_CONFIG_FILE: join(testDirectory(t, { config: `[profile shop]\n${settings}\n` }), 'config'),
+    AWS_PROFILE: 'shop',
+    AWS_ACCESS_KEY_ID: undefined,
+    AWS_SECRET_ACCESS_KEY: undefined,
+  };
+  for (const more of [{}, { AWS_DEFAULT_REGION: 'garage' }, { AWS_DEFAULT_REGION: 'garage', AWS_REGION: 'auto' }]) {
+    useS3Environment({ ...profile, ...more });
+    await (await opened(t, ADDRESS)).put('log/1', CONTENT);
+  }
+  t.strictSame(
+    requests.map(({ headers }) => /Credential=ann\/\d+\/([^/]+)/.exec(headers.authorization ?? '')?.[1]),
+    ['eu-north-1', 'garage', 'auto'],
+  );
+});
+
+t.test('missing credentials are an error that quotes no credential_process', async (t) => {
+  const { environment } = await fakeServer(t, accept);
+  const config = join(testDirectory(t, { config: '[default]\ncredential_process=false hunter2\n' }), 'config');
+  useS3Environment({ ...environment, AWS_CONFIG_FILE: config, AWS_ACCESS_KEY_ID: undefined });
+  const failure = { code: exactly('external_refused'), message: /^(?!.*hunter2).*no credentials were found/ };
+  await failsEveryCall(t, await S3Target.open(ADDRESS), failure);
+});
+
+t.test('a refusal that echoes secrets is masked', async (t) => {
+  const { environment } = await fakeServer(t, (response, { headers }) =>
+    refuse(response, 403, 'AccessDenied', `${String(headers['x-amz-security-token'])}\n${SECRET_KEY}`),
+  );
+  useS3Environment({ ...environment, AWS_SESSION_TOKEN: 'hunter2' });
+  const target = await opened(t, ADDRESS);
+  const error: unknown = await target.get('log/1').catch((thrown: unknown) => thrown);
+  const message = `${ADDRESS}/log/1 at ${environment['AWS_ENDPOINT_URL']} cannot be read: *** *** (AccessDenied, HTTP 403)`;
+  t.matchStrict(error, { code: exactly('external_refused'), message: exactly(message) });
+  t.notMatch(inspect(error, { depth: 10, showHidden: true }), /hunter2/);
+});
+
+t.test('a server that is no S3 is neither empty nor written', async (t) => {
+  await fakeServer(t, (response) => response.writeHead(404).end('Not found'));
+  await failsEveryCall(t, await S3Target.open(ADDRESS), { code: exactly('external_refused'), message: /HTTP 404/ });
+  await fakeServer(t, (response) => response.end('<html><body>Welcome</body></html>'));
+  const target = await opened(t, ADDRESS);
+  await t.rejects(listing(target, 'log/'), { message: /not one of S3/ });
+  await t.rejects(target.put('log/1', CONTENT), { message: /not one of S3/ });
+});
+
+t.test('a listing that cannot be continued is an error', async (t) => {
+  for (const token of ['', '<NextContinuationToken>same</NextContinuationToken>']) {
+    const page = `<ListBucketResult><IsTruncated>true</IsTruncated>${token}</ListBucketResult>`;
+    await fakeServer(t, (response) => response.end(page));
+    await t.rejects(listing(await opened(t, ADDRESS), 'log/'), { message: /does not continue its listing/ });
+  }
+});
+
+t.test('a server that is busy, silent or trickles is unavailable', async (t) => {
+  await fakeServer(t, (response) => refuse(response, 503, 'SlowDown'));
+  await failsEveryCall(t, await S3Target.open(ADDRESS), { code: exactly('external_unavailable'), message: /SlowDown/ });
+  const late = { code: exactly('external_unavailable'), message: /did not answer in time/ };
+  await fakeServer(t, () => undefined);
+  await failsEveryCall(t, await S3Target.open(ADDRESS, 50), late);
+  await fakeServer(t, (response) => {
+    const timer = setInterval(() => response.write(' '), 5);
+    response.on('close', () => clearInterval(timer));
+  });
+  await failsEveryCall(t, await S3Target.open(ADDRESS, 50), late);
+});
+
+t.test('closing ends the calls in progress', async (t) => {
+  let target: S3Target | undefined = undefined;
+  await fakeServer(t, () => target?.close());
+  target = await S3Target.open(ADDRESS);
+  await t.rejects(target.get('log/1'), { message: /was closed/ });
+  await t.rejects(target.get('log/1'), { message: /was closed/ });
+});
+
+t.test('a download that breaks off is repeated, and never returned in part', async (t) => {
+  let breaks = 2;
+  await fakeServer(t, (response) => {
+    response.writeHead(200, { 'content-length': 5 });
+    if (breaks-- > 0) response.write('wh', () => response.socket?.end());
+    else response.end('whole');
+  });
+  const target = await opened(t, ADDRESS);
+  t.equal(await textOf(target, 'log/1'), 'whole');
+  breaks = Infinity;
+  await t.rejects(target.get('log/1'), { code: exactly('external_unavailable') });
+});
+
+t.test('objects are deleted singly where batches are refused', async (t) => {
+  const { requests } = await fakeServer(t, (response, { method }) =>
+    method === 'POST' ? refuse(response, 501, 'NotImplemented') : refuse(response, 404, 'NoSuchKey'),
+  );
+  const target = await opened(t, ADDRESS);
+  await target.delete(['log/1', 'log/2']);
+  await target.delete(['log/3']);
+  t.strictSame(
+    requests.map(({ method }) => method),
+    ['POST', 'DELETE', 'DELETE', 'DELETE'],
+  );
+});
+
+t.test('an object that a batch could not delete is named', async (t) => {
+  const result = '<DeleteResult><Error><Key>shop/log/2</Key><Code>AccessDenied</Code></Error></DeleteResult>';
+  await fakeServer(t, (response, { method }) =>
+    method === 'POST' ? response.end(result) : refuse(response, 403, 'AccessDenied'),
+  );
+  const target = await opened(t, ADDRESS);
+  await t.rejects(target.delete(['log/1', 'log/2']), { message: /shop\/log\/2 at .* cannot be deleted.*AccessDenied/ });
+});
+
+t.test('only a bucket needs the client, which prints no warning', async (t) => {
+  const { environment } = await fakeServer(t, accept);
+  const open = (sources: string, address: string): Promise<{ stderr: string }> => {
+    const script = `await (await import(process.argv[1])).openTarget(process.argv[2])`;
+    const args = ['--input-type=module', '-e', script, join(sources, 'transfer/archive/targets/targets.js'), address];
+    return promisify(execFile)(process.execPath, args, { env: environment });
+  };
+  t.equal((await open(SOURCES, ADDRESS)).stderr, '');
+  // Node.js takes the nearest folder of a package, so an empty one hides the installed client.
+  const hidden = { '@aws-sdk': { 'client-s3': { 'package.json': '{}' } } };
+  const copy = testDirectory(t, { 'package.json': '{ "type": "module" }', node_modules: hidden });
+  for (const path of ['base', 'cli/failure.js', 'transfer/archive/targets']) {
+    cpSync(join(SOURCES, path), join(copy, path), { recursive: true });
+  }
+  t.equal((await open(copy, copy)).stderr, '');
+  await t.rejects(open(copy, ADDRESS), { message: /KvorumError: S3 is reached with the package @aws-sdk\/client-s3/ });
+  t.notOk(readFileSync(join(SOURCES, 'host/replica-thread.cjs'), 'utf8').includes('@aws-sdk'), 'a replica lacks it');
+});
