@@ -7,3 +7,8 @@ export function shellWord(word: string): string {
 export function shellLine(words: readonly string[]): string {
   return words.map(shellWord).join(' ');
 }
+
+/** A `kvorum` command on a line of its own. */
+export function kvorumLine(words: readonly string[], connection: readonly string[] = []): string {
+  return `  ${shellLine(['kvorum', ...words, ...connection])}`;
+}

@@ -1,9 +1,10 @@
 import { Command, CommanderError, Option } from 'commander';
 import { isKvorumError, toKvorumError } from '../base/errors/error.js';
+import { failureOf } from '../base/errors/failure.js';
 import { VERSION } from '../version.js';
 import { typedArguments } from './arguments.js';
 import { addCredentialOptions } from './credentials.js';
-import { failureOf, withoutPasswords } from './failure.js';
+import { withoutPasswords } from './masked-passwords.js';
 import { ownCluster } from './own-cluster.js';
 
 const EXIT_CODES = `

@@ -1,6 +1,5 @@
 /** Command lines that a message advises, which must work when pasted into a shell. */
 import type { Command } from 'commander';
-import { shellLine } from '../base/shell.js';
 
 /** The options that select a cluster and log in to it. `--token` is a secret. */
 const CONNECTION: ReadonlySet<string> = new Set(['node', 'ca', 'cert', 'key', 'user', 'passwordFile']);
@@ -13,9 +12,4 @@ export function connectionWords({ parent }: Command): string[] {
     const value = String(parent.getOptionValue(name));
     return [`--${option.name()}`, name === 'node' ? value.replaceAll(/[^,/]*@/g, '') : value];
   });
-}
-
-/** A `kvorum` command on a line of its own. */
-export function kvorumLine(words: readonly string[], connection: readonly string[] = []): string {
-  return `  ${shellLine(['kvorum', ...words, ...connection])}`;
 }

@@ -1,5 +1,7 @@
 /** Parsers of the options that take a duration or a time. */
-import { InvalidArgumentError } from 'commander';
+import { InvalidArgumentError, Option } from 'commander';
+import { systemClock } from '../base/clock.js';
+import { localText, utcText } from '../base/time-text.js';
 
 const UNITS_MS: Readonly<Record<string, number>> = { s: 1000, m: 60_000, h: 3_600_000, d: 86_400_000 };
 
@@ -36,14 +38,7 @@ export function instant(text: string, nowMs: number): number {
   return atMs;
 }
 
-export function utcText(ms: number): string {
-  return new Date(ms).toISOString();
-}
-
-/** A time in the local zone, with the offset of that zone. */
-export function localText(ms: number): string {
-  const minutes = -new Date(ms).getTimezoneOffset();
-  if (minutes === 0) return utcText(ms);
-  const offset = utcText(Math.abs(minutes) * 60_000).slice(11, 16);
-  return `${utcText(ms + minutes * 60_000).slice(0, -1)}${minutes < 0 ? '-' : '+'}${offset}`;
+export function atOption(): Option {
+  const description = `for an archive: the time, such as 2027-03-02T14:02:59Z or '10 minutes ago'; local without a zone (default: the newest state)`;
+  return new Option('--at <time>', description).argParser((text) => instant(text, systemClock.wallMs()));
 }

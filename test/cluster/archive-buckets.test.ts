@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import t from 'tap';
-import type { Overview } from '../../src/cli/output/archive-overview.js';
+import type { Overview } from '../../src/transfer/archive/cluster/overview.js';
 import { run, Server } from '../cli/program.js';
 import { BUCKET, S3_SERVERS, SECRET_KEY, startS3Server } from '../fixtures/s3-server.js';
 import { testDirectory } from '../fixtures/test-directory.js';

@@ -1,10 +1,10 @@
 import { cpSync, readdirSync, rmSync, truncateSync } from 'node:fs';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
-import type { Overview } from '../../src/cli/output/archive-overview.js';
 import { clusterSource } from '../../src/transfer/archive/cluster/cluster-source.js';
 import { connect } from '../../src/client/client.js';
 import type { Cluster } from '../../src/host/cluster.js';
+import type { Overview } from '../../src/transfer/archive/cluster/overview.js';
 import { run, Server, type Outcome } from '../cli/program.js';
 import { start } from '../fixtures/database-cluster.js';
 import { containing } from '../fixtures/patterns.js';

@@ -1,11 +1,11 @@
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { KvorumError } from '../../src/base/errors/error.js';
+import { ProgressLine } from '../../src/cli/output/progress-line.js';
 import { readChain } from '../../src/transfer/backup/backup-chain.js';
 import { Findings } from '../../src/transfer/shared/findings.js';
 import { follow as replicate } from '../../src/transfer/import/follow/follow.js';
 import { Targets } from '../../src/transfer/import/import-targets.js';
-import { Progress } from '../../src/transfer/shared/progress.js';
 import { redisAddress } from '../../src/transfer/shared/redis.js';
 import { restoreBackup } from '../../src/transfer/backup/restore/restore-backup.js';
 import { RestoreLogin } from '../../src/transfer/backup/restore/restore-users.js';
@@ -82,9 +82,12 @@ async function interruptTransaction(t: Test) {
     overwrite: false,
     finish: new AbortController().signal,
   };
-  await t.rejects(replicate(redisAddress(url), { client, findings, targets, progress: new Progress(), ...options }), {
-    code: /^forbidden$/,
-  });
+  await t.rejects(
+    replicate(redisAddress(url), { client, findings, targets, progress: new ProgressLine(), ...options }),
+    {
+      code: /^forbidden$/,
+    },
+  );
   t.equal((await client.get('a'))?.value, '1');
   return { cli, client, cluster, url };
 }

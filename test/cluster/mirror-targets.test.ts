@@ -7,12 +7,17 @@ import t, { type Test } from 'tap';
 import type { MirroredKey, MirrorTarget, TargetOptions } from '../../src/transfer/mirror/mirror-target.js';
 import { PostgresTarget } from '../../src/transfer/mirror/postgres-target.js';
 import { RedisTarget } from '../../src/transfer/mirror/redis-target.js';
+import { redisAddress } from '../../src/transfer/shared/redis.js';
 import { exactly } from '../fixtures/patterns.js';
 import { startPostgres } from '../fixtures/postgres-server.js';
 import { startRedisCluster } from '../fixtures/redis-cluster.js';
 import { startRedisServer } from '../fixtures/redis-server.js';
 import { RawClient } from '../fixtures/resp-wire.js';
 import { PATIENCE_MS, retryUntil } from '../fixtures/until.js';
+
+function redisTarget(options: TargetOptions & { readonly prefix: string }): RedisTarget {
+  return new RedisTarget(redisAddress(options.url), options);
+}
 
 const CHANGED = { code: exactly('mirror_target_changed') };
 const said: string[] = [];
@@ -164,7 +169,7 @@ t.test('Redis', async (t) => {
   t.teardown(() => redis.close());
   const url = `redis://127.0.0.1:${server.port}`;
   const keysAt = (t: Test, prefix: string, more: Partial<TargetOptions> = {}): RedisTarget =>
-    new RedisTarget({ ...optionsFor(t, url, more), prefix });
+    redisTarget({ ...optionsFor(t, url, more), prefix });
   const has = async (...keys: string[]): Promise<number> => Number((await redis.ask('EXISTS', ...keys)).slice(1));
   t.beforeEach(() => redis.ask('FLUSHALL'));
 
@@ -239,8 +244,8 @@ t.test('a Redis Cluster takes a prefix with a hash tag', async (t) => {
   const ports = await startRedisCluster(t);
   for (const port of ports) {
     const options = optionsFor(t, `redis://127.0.0.1:${port}`);
-    await t.rejects(new RedisTarget({ ...options, prefix: 'a:' }).open(), /Redis Cluster.*hash tag/);
-    const target = new RedisTarget({ ...options, prefix: '{a}:' });
+    await t.rejects(redisTarget({ ...options, prefix: 'a:' }).open(), /Redis Cluster.*hash tag/);
+    const target = redisTarget({ ...options, prefix: '{a}:' });
     t.equal(await copy(target, change('x'), change('y')), 2);
     await t.resolves(target.check());
   }
@@ -252,7 +257,7 @@ t.test('a server that never answers is given up, and the signal ends the wait', 
   t.teardown(() => void server.close());
   const at = `127.0.0.1:${(server.address() as AddressInfo).port}`;
   for (const make of [
-    (more: Partial<TargetOptions>) => new RedisTarget({ ...optionsFor(t, `redis://${at}`, more), prefix: '' }),
+    (more: Partial<TargetOptions>) => redisTarget({ ...optionsFor(t, `redis://${at}`, more), prefix: '' }),
     (more: Partial<TargetOptions>) =>
       new PostgresTarget({ ...optionsFor(t, `postgres://a@${at}/b`, more), table: 't', text: false }),
   ]) {
@@ -278,7 +283,7 @@ t.test('a port of another protocol is refused for good', async (t) => {
   await once(server.listen(0, '127.0.0.1'), 'listening');
   t.teardown(() => void server.close());
   const url = `redis://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const target = new RedisTarget({ ...optionsFor(t, url), prefix: '' });
+  const target = redisTarget({ ...optionsFor(t, url), prefix: '' });
   await t.rejects(target.open(), { code: exactly('external_refused'), message: /does not speak the Redis protocol/ });
 });
 
@@ -286,17 +291,14 @@ t.test('a malformed address is refused without being repeated', async (t) => {
   const refused = { code: exactly('usage'), message: /^The address is not of the form .* percent-encode/ };
   for (const password of ['Ab+c/d==', '12/34', '12#34', '12?34', 'a@b/c']) {
     const rest = `app:${password}@127.0.0.1:1/0`;
-    t.throws(() => new RedisTarget({ ...optionsFor(t, `redis://${rest}`), prefix: '' }), refused);
+    t.throws(() => redisTarget({ ...optionsFor(t, `redis://${rest}`), prefix: '' }), refused);
     await t.rejects(
       new PostgresTarget({ ...optionsFor(t, `postgres://${rest}`), table: 't', text: false }).open(),
       refused,
     );
   }
-  t.throws(() => new RedisTarget({ ...optionsFor(t, 'redis://app:secret%@127.0.0.1:1'), prefix: '' }), refused);
+  t.throws(() => redisTarget({ ...optionsFor(t, 'redis://app:secret%@127.0.0.1:1'), prefix: '' }), refused);
   for (const path of ['/db3', '/-1', '/1x', '?db=x']) {
-    t.throws(
-      () => new RedisTarget({ ...optionsFor(t, `redis://127.0.0.1:1${path}`), prefix: '' }),
-      /database is a number/,
-    );
+    t.throws(() => redisTarget({ ...optionsFor(t, `redis://127.0.0.1:1${path}`), prefix: '' }), /database is a number/);
   }
 });

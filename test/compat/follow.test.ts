@@ -7,7 +7,7 @@ import { ItemWriter } from '../../src/transfer/backup/format/items.js';
 import type { Findings } from '../../src/transfer/shared/findings.js';
 import type { FollowContext } from '../../src/transfer/import/follow/context.js';
 import type { Targets } from '../../src/transfer/import/import-targets.js';
-import type { Progress } from '../../src/transfer/shared/progress.js';
+import type { ProgressLine } from '../../src/cli/output/progress-line.js';
 import type { RedisAddress, redisAddress } from '../../src/transfer/shared/redis.js';
 import { loadCall } from '../../src/commands/chunks.js';
 import { readCollection } from '../../src/commands/read.js';
@@ -30,7 +30,7 @@ interface Released {
   readonly follow: (address: RedisAddress, context: Omit<FollowContext, 'connectTo'>) => Promise<number>;
   readonly Findings: typeof Findings;
   readonly Targets: typeof Targets;
-  readonly Progress: typeof Progress;
+  readonly Progress: typeof ProgressLine;
   readonly redisAddress: typeof redisAddress;
   readonly connect: typeof connectClient;
   readonly KvStateMachine: typeof KvStateMachine;

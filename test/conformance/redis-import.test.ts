@@ -1,8 +1,8 @@
 import t, { type Test } from 'tap';
+import { ProgressLine } from '../../src/cli/output/progress-line.js';
 import type { BackupItem } from '../../src/transfer/backup/format/items.js';
 import { Findings } from '../../src/transfer/shared/findings.js';
 import { Targets } from '../../src/transfer/import/import-targets.js';
-import { Progress } from '../../src/transfer/shared/progress.js';
 import { redisAddress } from '../../src/transfer/shared/redis.js';
 import { redisSource } from '../../src/transfer/import/redis/redis-source.js';
 import type { KvorumClient } from '../../src/client/client.js';
@@ -38,7 +38,7 @@ async function open(t: Test): Promise<Opened> {
   const cluster: object = { keyspaces: async () => [into], status: async () => ({ feature_level: null }) };
   const findings = new Findings();
   const targets = await Targets.of(cluster as KvorumClient, () => cluster as KvorumClient, undefined, findings);
-  const options = { targets, findings, progress: new Progress(), silenceMs: 60_000, nowMs: Date.now };
+  const options = { targets, findings, progress: new ProgressLine(), silenceMs: 60_000, nowMs: Date.now };
   async function* items(): AsyncGenerator<BackupItem> {
     const source = await redisSource(redisAddress(`redis://127.0.0.1:${server?.port}`), options);
     for await (const page of source.pages()) yield* page.items;

@@ -1,7 +1,7 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import type { Overview } from '../../../src/cli/output/archive-overview.js';
+import type { Overview } from '../../../src/transfer/archive/cluster/overview.js';
 import { EXECUTABLE, kvorum, processesOf, type RunningSystem, type SystemSpec } from './systems.js';
 
 /** Runs the command line in the heap that suffices for an archive of any size. */

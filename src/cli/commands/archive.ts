@@ -1,24 +1,22 @@
 import { randomBytes } from 'node:crypto';
-import { existsSync } from 'node:fs';
-import { dirname, join } from 'node:path';
 import { Command, Option } from 'commander';
-import { Archiver } from '../../transfer/archive/archiver.js';
-import { isUsable, recordsOf, type Chain } from '../../transfer/archive/contents.js';
-import { replayChains } from '../../transfer/archive/replay.js';
-import { surveyArchive, surveyRest, type Survey } from '../../transfer/archive/survey.js';
-import type { ArchiveTarget } from '../../transfer/archive/target.js';
 import { systemClock } from '../../base/clock.js';
 import { isKvorumError, KvorumError } from '../../base/errors/error.js';
 import { systemScheduler } from '../../base/scheduler.js';
-import { IDENTITY_FILE } from '../../storage/identity.js';
+import { Archiver } from '../../transfer/archive/archiver.js';
+import { withArchive } from '../../transfer/archive/cluster/archived-backup.js';
+import { clusterSource } from '../../transfer/archive/cluster/cluster-source.js';
+import { overviewOf, type Overview } from '../../transfer/archive/cluster/overview.js';
+import { verifyArchive } from '../../transfer/archive/cluster/verify.js';
+import type { Survey } from '../../transfer/archive/survey.js';
+import type { ArchiveTarget } from '../../transfer/archive/target.js';
+import { openTarget } from '../../transfer/archive/targets/targets.js';
+import { checkWritable } from '../../transfer/archive/targets/writable.js';
+import { overviewText } from '../output/archive-overview.js';
 import { printJson } from '../output/json.js';
+import { ProgressLine } from '../output/progress-line.js';
 import { visible } from '../output/visible.js';
 import { duration } from '../times.js';
-import { withArchive, withStores } from '../../transfer/archive/cluster/archived-backup.js';
-import { clusterSource } from '../../transfer/archive/cluster/cluster-source.js';
-import { overviewOf, overviewText, type Overview } from '../output/archive-overview.js';
-import { isArchiveAddress, openTarget } from '../../transfer/archive/targets/targets.js';
-import { Progress } from '../../transfer/shared/progress.js';
 import { clientCommand, clientOf, wantsJson } from './client-command.js';
 
 const TARGET = 'a directory, or s3://bucket/prefix';
@@ -57,16 +55,6 @@ function runCommand(): Command {
     .addOption(copyEvery.argParser(duration).default(duration('1h'), '1h'))
     .addHelpText('after', examples('archive run s3://bucket/shop --keep 30d', 'archive run /mnt/archive/shop'))
     .action(run);
-}
-
-/** Throws `file_unusable` for a directory that an archiver must not begin to fill. */
-function checkWritable({ address }: ArchiveTarget): void {
-  if (isArchiveAddress(address)) return;
-  if (existsSync(join(address, IDENTITY_FILE)))
-    throw new KvorumError('file_unusable', `${address} is the data directory of a replica, and cannot hold an archive`);
-  // A missing parent is more often a typo or a missing mount than a wish.
-  if (!existsSync(dirname(address)))
-    throw new KvorumError('file_unusable', `${dirname(address)} does not exist: create or mount it first`);
 }
 
 async function run(address: string, { copyEvery, keep }: RunFlags, command: Command): Promise<void> {
@@ -123,34 +111,10 @@ function verifyCommand(): Command {
     );
 }
 
-/** Groups the chains so that no group has two of one partition. A replay of a group then needs room for the data only once. */
-function generationsOf(chains: readonly Chain[]): readonly (readonly Chain[])[] {
-  const counts = new Map<string, number>();
-  const generations: Chain[][] = [];
-  for (const chain of chains) {
-    const name = `${chain.place.keyspace}/${chain.place.partition}`;
-    const generation = counts.get(name) ?? 0;
-    counts.set(name, generation + 1);
-    (generations[generation] ??= []).push(chain);
-  }
-  return generations;
-}
-
 async function verify(target: ArchiveTarget, found: Survey, command: Command): Promise<void> {
-  const progress = new Progress();
-  let objects = 0;
-  const onObject = (): void => {
-    objects++;
-    progress.show(() => `read ${objects} objects`);
-  };
+  const progress = new ProgressLine();
   try {
-    const survey = await surveyArchive(target, found, onObject);
-    const { contents, damage } = found.damage.length === 0 ? survey : await surveyRest(target, survey, onObject);
-    const generations = generationsOf(recordsOf(contents, 'chain').filter(isUsable));
-    for (const [at, chains] of generations.entries()) {
-      const onProgress = (): void => progress.show(() => `replaying ${at + 1} of ${generations.length}`);
-      await withStores((newStore) => replayChains(chains, Infinity, { target, contents, newStore, onProgress }));
-    }
+    const { contents, damage } = await verifyArchive(target, found, progress);
     progress.end();
     print(command, await overviewOf(target, { contents, damage }, true));
     if (damage.length > 0)

@@ -1,21 +1,23 @@
 import { stat } from 'node:fs/promises';
 import type { Command } from 'commander';
+import { KvorumError } from '../../base/errors/error.js';
+import { readEarlier } from '../../transfer/backup/earlier-backup.js';
 import type { PartSummary } from '../../transfer/backup/format/checker.js';
 import type { BackupHead } from '../../transfer/backup/format/documents.js';
-import { KvorumError } from '../../base/errors/error.js';
-import { FirstMoveError } from '../../transfer/shared/cluster/cut.js';
-import { naming } from '../../transfer/shared/files/file-error.js';
+import { unfinishedWarnings } from '../../transfer/backup/restore/restore-unfinished.js';
+import { LIST_UNCONFIRMED, takeBackup } from '../../transfer/backup/take-backup.js';
 import { keyspacesMarkedBy05 } from '../../transfer/import/follow/legacy/marks.js';
-import { isSameFile, withFiles } from '../../transfer/shared/files/input-file.js';
-import { OutputFile } from '../../transfer/shared/files/output-file.js';
+import { FirstMoveError } from '../../transfer/shared/cluster/cut.js';
 import { StoppedSendingError } from '../../transfer/shared/cluster/parts.js';
 import { PartLostError } from '../../transfer/shared/cluster/queued-parts.js';
-import { readEarlier } from '../../transfer/backup/earlier-backup.js';
-import { bytesText, Progress } from '../../transfer/shared/progress.js';
-import { unfinishedWarnings } from '../../transfer/backup/restore/restore-unfinished.js';
+import { naming } from '../../transfer/shared/files/file-error.js';
+import { isSameFile, withFiles } from '../../transfer/shared/files/input-file.js';
+import { OutputFile } from '../../transfer/shared/files/output-file.js';
 import { Findings } from '../../transfer/shared/findings.js';
-import { LIST_UNCONFIRMED, takeBackup } from '../../transfer/backup/take-backup.js';
+import { bytesText } from '../../transfer/shared/progress.js';
+import { printFindings } from '../output/findings.js';
 import { printJson } from '../output/json.js';
+import { ProgressLine } from '../output/progress-line.js';
 import { formatTable } from '../output/table.js';
 import { clientCommand, clientOf, wantsJson } from './client-command.js';
 
@@ -66,7 +68,7 @@ async function run(path: string, flags: BackupFlags, command: Command, attempt =
   command.setOptionValue('keyspace', undefined); // Keep the client unbound to a keyspace: the backup requests each by name.
   if (since !== undefined) await refuseSameFile(path, since);
   const file = await OutputFile.open(path);
-  const [progress, findings] = [new Progress(), new Findings()];
+  const [progress, findings] = [new ProgressLine(), new Findings()];
   try {
     const onRead = (bytes: number): void => progress.show(() => `read ${bytesText(bytes)} of ${since}`);
     const earlier =
@@ -114,7 +116,7 @@ async function run(path: string, flags: BackupFlags, command: Command, attempt =
     if (!isCurable || file.directory === undefined || since === '-' || attempt === ATTEMPTS_MAX) throw error;
     await run(path, { ...flags, keyspace: names }, command, attempt + 1);
   }
-  findings.print();
+  printFindings(findings);
   findings.check('the backup holds all else, and can be restored');
 }
 

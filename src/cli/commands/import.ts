@@ -2,36 +2,31 @@ import { statSync } from 'node:fs';
 import { Option, type Command } from 'commander';
 import { isKvorumError, KvorumError } from '../../base/errors/error.js';
 import type { KvorumClient } from '../../client/client.js';
-import type { KeyspaceView } from '../../client/status.js';
 import { Exclusions } from '../../transfer/import/applier/exclusions.js';
-import { failureOf } from '../failure.js';
-import { printJson } from '../output/json.js';
-import { visible } from '../output/visible.js';
-import { connectionWords } from '../pasted-command.js';
-import { drainWhenSignalled } from '../signals.js';
-import { REDIS_SCHEME, SILENCE_MS } from '../../transfer/shared/address.js';
-import { isBounded } from '../../transfer/import/bound-advice.js';
-import { BoundTally } from '../../transfer/import/bound-tally.js';
 import { clusterClock } from '../../transfer/import/cluster-clock.js';
 import { compare } from '../../transfer/import/comparison.js';
-import { Findings } from '../../transfer/shared/findings.js';
+import type { Adviser } from '../../transfer/import/dry-run.js';
 import { UNFINISHED, type FollowContext } from '../../transfer/import/follow/context.js';
-import { EXPORTED_UNFINISHED, isCheckpointItem, isMarkerItem } from '../../transfer/import/follow/legacy/marks.js';
-import type { ImportContext, ImportSource, Page } from '../../transfer/import/import-source.js';
-import { Targets, type Target } from '../../transfer/import/import-targets.js';
-import { withFiles } from '../../transfer/shared/files/input-file.js';
+import { importKeys } from '../../transfer/import/import-keys.js';
+import type { ImportContext, ImportSource } from '../../transfer/import/import-source.js';
+import { Targets } from '../../transfer/import/import-targets.js';
 import { jsonSource } from '../../transfer/import/json-source.js';
-import { checkSameHistory } from '../../transfer/shared/cluster/keyspace-copy.js';
-import { barText, Progress } from '../../transfer/shared/progress.js';
 import { manifestIn } from '../../transfer/import/redis-files/aof-file.js';
 import { RedisFiles } from '../../transfer/import/redis-files/file-source.js';
-import { withLogin, withRedisLoginOptions } from '../redis-login.js';
-import { infoOf, mastersOf, redisSource } from '../../transfer/import/redis/redis-source.js';
-import { redisAddress, RedisConnection, type RedisAddress, type RedisLoginFiles } from '../../transfer/shared/redis.js';
-import { withRetries } from '../../transfer/shared/retries.js';
-import { ItemSender } from '../../transfer/shared/cluster/senders.js';
-import { clientCommand, clientOf, wantsJson } from './client-command.js';
+import { redisSource } from '../../transfer/import/redis/redis-source.js';
 import { checkReplacesNothing } from '../../transfer/import/replaced-keys.js';
+import { REDIS_SCHEME, SILENCE_MS } from '../../transfer/shared/address.js';
+import { withFiles } from '../../transfer/shared/files/input-file.js';
+import { Findings } from '../../transfer/shared/findings.js';
+import { redisAddress, type RedisAddress, type RedisLoginFiles } from '../../transfer/shared/redis.js';
+import { printFindings } from '../output/findings.js';
+import { printJson } from '../output/json.js';
+import { ProgressLine } from '../output/progress-line.js';
+import { visible } from '../output/visible.js';
+import { connectionWords } from '../pasted-command.js';
+import { withLogin, withRedisLoginOptions } from '../redis-login.js';
+import { drainWhenSignalled } from '../signals.js';
+import { clientCommand, clientOf, wantsJson } from './client-command.js';
 
 const HELP = `
 From Redis or Valkey, it reads a running server, all masters of a Redis Cluster, an RDB file, or an append-only file or
@@ -140,7 +135,7 @@ export function importCommand(): Command {
 }
 
 async function withRun(flags: ImportFlags, command: Command, use: (run: Run) => Promise<void>): Promise<void> {
-  const [client, findings, progress] = [clientOf(command, REQUEST_MS), new Findings(), new Progress()];
+  const [client, findings, progress] = [clientOf(command, REQUEST_MS), new Findings(), new ProgressLine()];
   const connect = (keyspace: string): KvorumClient => clientOf(command, REQUEST_MS, undefined, keyspace);
   const targets = await Targets.of(client, connect, flags.keyspace, findings, new Exclusions(flags.exclude));
   try {
@@ -165,27 +160,10 @@ async function fromServer(address: RedisAddress, flags: ImportFlags, run: Run): 
   const silenceMs = flags.timeout ?? SILENCE_MS;
   const source = await redisSource(address, { ...run, silenceMs });
   if (flags.dryRun !== true) return await fromSource(source, flags, run);
-  // Imported lazily: the modules load the whole Redis service, which nothing else here needs.
-  const { adviseBounds, reportUsage } = await import('../../transfer/import/redis/redis-usage.js');
-  const redis = await RedisConnection.open(address, silenceMs);
-  const slots = await reportUsage(redis, run.findings)
-    .then(() => redis.slots())
-    .finally(() => redis.close());
-  const masters = await Promise.all(
-    (slots === null ? [address] : mastersOf(slots)).map((each) => infoOf(each, silenceMs)),
-  );
-  const bounds = new BoundTally(masters.some(isBounded));
-  const advise = async (): Promise<void> => {
-    await adviseBounds(masters, bounds, run);
-    if (address.database !== null || run.targets.isChosen) return;
-    const { obstaclesOf } = await import('../../transfer/import/follow/obstacles.js');
-    const context = { ...run, silenceMs, overwrite: flags.overwrite === true, finish: AbortSignal.abort() };
-    for (const obstacle of await obstaclesOf(address, source.targets, context)) {
-      if (flags.follow === true) run.findings.omit(`all keys. ${obstacle}`);
-      else run.findings.warn(`--follow would stop. ${obstacle}`);
-    }
-  };
-  await fromSource(source, flags, run, { bounds, advise });
+  // Imported lazily: the module loads the whole Redis service, which nothing else here needs.
+  const { serverAdviser } = await import('../../transfer/import/redis/server-adviser.js');
+  const context = { ...run, silenceMs, overwrite: flags.overwrite === true, finish: AbortSignal.abort() };
+  await fromSource(source, flags, run, await serverAdviser(address, source, context, flags.follow === true));
 }
 
 async function following(address: RedisAddress, flags: ImportFlags, run: Run): Promise<void> {
@@ -205,7 +183,7 @@ async function following(address: RedisAddress, flags: ImportFlags, run: Run): P
   };
   const commands = await follow(address, { ...run, ...options }).finally(() => {
     run.progress.end();
-    run.findings.print();
+    printFindings(run.findings);
   });
   if (wantsJson(run.command)) printJson({ commands, ...run.findings.document });
   else process.stdout.write(`caught up with the source, after ${commands} commands\n`);
@@ -214,7 +192,7 @@ async function following(address: RedisAddress, flags: ImportFlags, run: Run): P
 async function finishing(flags: ImportFlags, run: Run): Promise<void> {
   const { finishWithoutSource } = await import('../../transfer/import/follow/finish.js');
   const options = { silenceMs: SILENCE_MS, overwrite: flags.overwrite === true, finish: AbortSignal.abort() };
-  const finished = await finishWithoutSource({ ...run, ...options }).finally(() => run.findings.print());
+  const finished = await finishWithoutSource({ ...run, ...options }).finally(() => printFindings(run.findings));
   if (wantsJson(run.command)) printJson({ finished });
   else
     process.stdout.write(
@@ -229,12 +207,6 @@ async function fromFile(file: string, name: string, flags: ImportFlags, run: Run
     throw new KvorumError(error.code, `${error.message}. Nothing was imported`, { cause: error });
   });
   await fromSource(source ?? (await jsonSource(file, name, run)), flags, run);
-}
-
-/** The part of a dry run that needs a running server. `advise` runs once `bounds` has all keys. */
-interface Adviser {
-  readonly bounds: BoundTally;
-  advise(): Promise<void>;
 }
 
 async function fromSource(source: ImportSource, flags: ImportFlags, run: Run, adviser?: Adviser): Promise<void> {
@@ -253,21 +225,11 @@ function report({ command, findings, progress }: Run, { targets }: ImportSource,
   );
   if (wantsJson(command)) printJson({ ...counts, databases, ...findings.document });
   else process.stdout.write(`${text}\n`);
-  findings.print();
+  printFindings(findings);
 }
 
 function librariesText(count: number): string {
   return count === 0 ? '' : `; ${count} function libraries`;
-}
-
-/** The pages that an import writes. Warns of keys that were exported during a --follow. */
-async function* importedPages(source: ImportSource, findings: Findings): AsyncGenerator<Page, void, undefined> {
-  for await (const page of source.pages()) {
-    if (page.items.some(isMarkerItem)) findings.warn(EXPORTED_UNFINISHED);
-    yield page.items.some(isCheckpointItem)
-      ? { ...page, items: page.items.filter((item) => !isCheckpointItem(item)) }
-      : page;
-  }
 }
 
 const LEASE_NOTE =
@@ -275,27 +237,10 @@ const LEASE_NOTE =
   'all clocks must then run at one rate, within a tenth, and no virtual machine may be paused (docs/guarantees.md)';
 
 async function dryRun(source: ImportSource, flags: ImportFlags, run: Run, adviser?: Adviser): Promise<void> {
-  const { client, findings, progress, targets } = run;
+  const { findings, progress } = run;
   // Imported lazily: the module loads the Lua runtime.
-  const { countLoadable, reportRefusals } = await import('../../transfer/import/preflight.js');
-  const types: Record<string, number> = {};
-  let keys = 0;
-  const bounds = adviser?.bounds ?? new BoundTally();
-  for await (const page of importedPages(source, findings)) {
-    const { done, items } = page;
-    await bounds.add(page);
-    for (const { chunk, values } of items) {
-      if (chunk?.isLast === false) continue;
-      const type = chunk?.type ?? 'string';
-      if (((chunk ?? values[0])?.expiresAtMs ?? Infinity) <= run.nowMs()) findings.expired++;
-      else [keys, types[type]] = [keys + 1, (types[type] ?? 0) + 1];
-    }
-    progress.show(() => `${barText(done)} ${keys} keys`);
-  }
-  const libraries = await countLoadable(client, targets.takenLibraries(source.libraries), findings);
-  await reportRefusals(client, source.targets, findings);
-  bounds.warn(run, flags.follow !== true);
-  await adviser?.advise();
+  const { tryImport } = await import('../../transfer/import/dry-run.js');
+  const { keys, libraries, types } = await tryImport(source, run, flags.follow === true, adviser);
   if (source.targets.some(({ view }) => view.engine === 'raft')) progress.line(LEASE_NOTE);
   const kinds = Object.entries(types).map(([type, count]) => `${count} ${type}`);
   const text = `${keys} keys would be imported${keys > 0 ? ` (${kinds.join(', ')})` : ''}, ${findings.expired} have expired`;
@@ -319,56 +264,9 @@ async function verify(source: ImportSource, run: Run): Promise<void> {
   run.findings.check('all others are equal');
 }
 
-/** Writes the keys and then the libraries. A failure reports how many keys were imported. */
 async function write(source: ImportSource, run: Run): Promise<void> {
-  const { client, findings, progress } = run;
-  let [written, done] = [0, 0];
-  const sender = new ItemSender(client, (keys) => {
-    written = keys;
-    progress.show(() => `${barText(done)} ${keys} keys`);
-  });
-  const used = new Map<Target, KeyspaceView>();
-  const bounds = new BoundTally();
-  try {
-    for await (const page of importedPages(source, findings)) {
-      const { items, target } = page;
-      ({ done } = page);
-      if (items.length === 0) continue;
-      const view = used.get(target) ?? (await target.open(client));
-      used.set(target, view);
-      await bounds.add(page, view);
-      if (source.mayRepeatKeys === true) for (const item of items) await sender.add(view.keyspace, item);
-      else await sender.addDistinct(view.keyspace, items);
-    }
-    const sent = await sender.finish();
-    bounds.warn(run, true);
-    for (const view of used.values()) await checkSameHistory(client, view);
-    const [keys, expired, libraries] = [sent.keys, sent.expired + findings.expired, await loadLibraries(source, run)];
-    report(run, source, `${keys} keys imported, ${expired} had expired${librariesText(libraries)}`, {
-      keys,
-      expired,
-      libraries,
-    });
-  } catch (error) {
-    const { code, message } = failureOf(error);
-    if (used.size === 0 || code === 'internal') throw error;
-    const detail = `${message}. The import is incomplete, after at least ${written} keys; it may be repeated`;
-    throw new KvorumError(code, detail, { cause: error });
-  }
-  findings.check('all others were imported');
-}
-
-/** Returns the number of libraries that the cluster has taken, and lists the others. */
-async function loadLibraries({ libraries }: ImportSource, { client, findings, targets }: Run): Promise<number> {
-  let loaded = 0;
-  for (const { code, name } of targets.takenLibraries(libraries)) {
-    try {
-      await withRetries(REQUEST_MS, () => client.loadFunctionLibrary(code));
-      loaded++;
-    } catch (error) {
-      if (!isKvorumError(error) || error.spec.retry !== 'never') throw error;
-      findings.omit(`the function library ${name}: ${error.message}`);
-    }
-  }
-  return loaded;
+  const imported = await importKeys(source, run);
+  const { expired, keys, libraries } = imported;
+  report(run, source, `${keys} keys imported, ${expired} had expired${librariesText(libraries)}`, imported);
+  run.findings.check('all others were imported');
 }

@@ -2,19 +2,19 @@ import type { Command } from 'commander';
 import { Option } from 'commander';
 import { KvorumError } from '../../base/errors/error.js';
 import type { KeyString } from '../../kv/types.js';
-import { visible } from '../output/visible.js';
-import { POSTGRES_SCHEME, REDIS_SCHEME, SILENCE_MS } from '../../transfer/shared/address.js';
-import { hasLeader } from '../../transfer/shared/collection-support.js';
-import { shownKey } from '../../transfer/shared/key-limits.js';
-import { chosenKeyspace } from '../../transfer/shared/cluster/keyspace-copy.js';
-import { runMirror } from '../../transfer/mirror/mirror.js';
 import { feedSource } from '../../transfer/mirror/mirror-feed.js';
 import type { MirrorTarget, TargetOptions } from '../../transfer/mirror/mirror-target.js';
+import { runMirror } from '../../transfer/mirror/mirror.js';
 import { PostgresTarget } from '../../transfer/mirror/postgres-target.js';
-import { Progress } from '../../transfer/shared/progress.js';
-import type { RedisLoginFiles } from '../../transfer/shared/redis.js';
-import { withRedisLoginOptions } from '../redis-login.js';
 import { RedisTarget } from '../../transfer/mirror/redis-target.js';
+import { POSTGRES_SCHEME, REDIS_SCHEME, SILENCE_MS } from '../../transfer/shared/address.js';
+import { chosenKeyspace } from '../../transfer/shared/cluster/keyspace-copy.js';
+import { hasLeader } from '../../transfer/shared/collection-support.js';
+import { shownKey } from '../../transfer/shared/key-limits.js';
+import { redisAddress, type RedisLoginFiles } from '../../transfer/shared/redis.js';
+import { ProgressLine } from '../output/progress-line.js';
+import { visible } from '../output/visible.js';
+import { withLogin, withRedisLoginOptions } from '../redis-login.js';
 import { clientCommand, clientOf } from './client-command.js';
 
 const HELP = `
@@ -117,12 +117,12 @@ function targetOf(flags: MirrorFlags, keyspace: string, options: TargetOptions):
   }
   return isPostgres
     ? new PostgresTarget({ ...options, table, text })
-    : new RedisTarget({ ...options, prefix, files: flags });
+    : new RedisTarget(withLogin(redisAddress(url), flags), { ...options, prefix });
 }
 
 /** The mirror's lines on stderr. They repeat texts of keys and servers, which must not drive the terminal. */
 class Report {
-  readonly #progress = new Progress();
+  readonly #progress = new ProgressLine();
   readonly #named = new Set<KeyString>();
   #changes = 0;
   #leftOut = 0;

@@ -1,16 +1,18 @@
 import { Option, type Command } from 'commander';
 import { KvorumError } from '../../base/errors/error.js';
-import type { BackupSummary } from '../../transfer/backup/format/checker.js';
 import type { KvorumClient } from '../../client/client.js';
-import { bytesText, Progress } from '../../transfer/shared/progress.js';
-import { atOption, withSources } from '../../transfer/archive/cluster/archived-backup.js';
+import { withSources } from '../../transfer/archive/cluster/archived-backup.js';
 import { readChain, type BackupChain, type NamedFile } from '../../transfer/backup/backup-chain.js';
-import { prefixOption } from '../key-prefix.js';
+import type { BackupSummary } from '../../transfer/backup/format/checker.js';
 import { restoreBackup, type Restored } from '../../transfer/backup/restore/restore-backup.js';
 import { keyspaceMeant } from '../../transfer/backup/restore/restore-databases.js';
 import { RestoreLogin } from '../../transfer/backup/restore/restore-users.js';
+import { bytesText } from '../../transfer/shared/progress.js';
+import { prefixOption } from '../key-prefix.js';
 import { printJson } from '../output/json.js';
+import { ProgressLine } from '../output/progress-line.js';
 import { visible } from '../output/visible.js';
+import { atOption } from '../times.js';
 import { librariesText, partsTable, summaryText, userCounts, usersText } from './backup.js';
 import { clientCommand, clientOf, wantsJson, wholeNumber } from './client-command.js';
 
@@ -73,7 +75,8 @@ export function restoreCommand(): Command {
     .action((paths: readonly string[], flags: RestoreFlags, command: Command) => {
       const warnings: string[] = [];
       const { at, keyspace: keyspaces = [], users } = flags;
-      const wanted = { at, keyspaces, users, isForRestore: true, warn: (warning: string) => warnings.push(warning) };
+      const warn = (warning: string): void => void warnings.push(warning);
+      const wanted = { at, keyspaces, users, isForRestore: true, progress: new ProgressLine(), warn };
       return withSources(paths, wanted, (files) => run(files, flags, command, warnings));
     });
 }
@@ -84,7 +87,7 @@ async function run(
   command: Command,
   warnings: string[],
 ): Promise<void> {
-  const progress = new Progress();
+  const progress = new ProgressLine();
   for (const warning of warnings) progress.line(`warning: ${visible(warning)}`);
   try {
     const chain = await readChain(files, (bytes) => progress.show(() => `checked ${bytesText(bytes)}`));
@@ -127,7 +130,7 @@ async function run(
 }
 
 /** Reports at once that the cluster is not bootstrapped, since the restore would wait a minute for a leader in vain. */
-async function reportBootstrapWait(client: KvorumClient, progress: Progress): Promise<void> {
+async function reportBootstrapWait(client: KvorumClient, progress: ProgressLine): Promise<void> {
   const health = await client.health().catch(() => null);
   const formation = health?.checks.find(({ name, ok }) => name === 'formation' && !ok);
   if (formation !== undefined) progress.line(`waiting for the cluster: ${formation.detail}`);
@@ -149,7 +152,7 @@ function resultText(
   return lines.flatMap((line) => (line === false ? [] : `${line}\n`)).join('');
 }
 
-function showSummary(command: Command, { summary, warnings = [] }: BackupChain, progress: Progress): void {
+function showSummary(command: Command, { summary, warnings = [] }: BackupChain, progress: ProgressLine): void {
   progress.end();
   for (const warning of warnings) process.stderr.write(`warning: ${warning}\n`);
   const { access: _hashes, functions, ...shown } = summary;

@@ -1,9 +1,10 @@
 /** Renders the effects of merge batches as text and JSON, as stored-text.ts renders commands. */
+import { bytesDocument } from '../../api/http/format/bytes.js';
 import { decodeBatch } from '../../engines/leaderless/batch-codec.js';
 import { validateDottedBatch } from '../../kv/dotted/index.js';
 import { valueOfAmount, type Amount } from '../../kv/merged/amount.js';
 import { effectsOf, isMergeBatch, type Effect } from '../../kv/merged/effects.js';
-import { bytesDocument, instantText, quoted } from './stored-text.js';
+import { instantText, quoted } from './stored-text.js';
 
 export type ShownEffect = Exclude<Effect, { readonly kind: 'event' }>;
 

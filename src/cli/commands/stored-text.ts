@@ -1,4 +1,5 @@
 import { isUtf8 } from 'node:buffer';
+import { bytesDocument } from '../../api/http/format/bytes.js';
 import { decodeBatch as decodeOriginBatch } from '../../engines/leaderless/batch-codec.js';
 import { decodeBatch, type LoggedCommand } from '../../kv/batch-reader.js';
 import type { KeyChange } from '../../kv/change-set.js';
@@ -10,12 +11,6 @@ import { visibleJson } from '../output/visible.js';
 type Put = Extract<Operation, { readonly op: 'put' }>;
 
 /** Renders stored keys, values and commands as text and JSON. Bytes that are not UTF-8 become base64. */
-
-/** Encodes bytes as the HTTP API does: `{ "key": "a" }` or `{ "key_base64": "/w==" }`. */
-export function bytesDocument(name: 'key' | 'member' | 'value', source: Uint8Array): Record<string, string> {
-  const bytes = Buffer.from(source.buffer, source.byteOffset, source.byteLength);
-  return isUtf8(bytes) ? { [name]: bytes.toString('utf8') } : { [`${name}_base64`]: bytes.toString('base64') };
-}
 
 /** Decodes a log entry's commands. Returns null if the payload is not a valid batch. */
 export function commandsOf(payload: Uint8Array, ofOrigin: boolean): readonly LoggedCommand[] | null {

@@ -1,13 +1,23 @@
-import type { BackupItem } from '../backup/format/items.js';
-import { ITEMS_BYTES } from '../backup/format/frames.js';
 import type { KvorumClient } from '../../client/client.js';
 import { itemsOf, readChain, type NamedFile } from '../backup/backup-chain.js';
+import { ITEMS_BYTES } from '../backup/format/frames.js';
+import type { BackupItem } from '../backup/format/items.js';
+import { LIST_UNCONFIRMED, settingsOf } from '../backup/take-backup.js';
 import { openCut } from '../shared/cluster/cut.js';
-import type { Findings } from '../shared/findings.js';
 import { copyKeyspace } from '../shared/cluster/keyspace-copy.js';
+import type { Findings } from '../shared/findings.js';
+import type { Progress } from '../shared/progress.js';
 
 /** An item keeps its frame in memory, and those of a chain may each have another frame. */
 const PAGE_ITEMS = 64;
+
+export interface ExportOptions {
+  /** The only keyspace to export; all keyspaces if undefined. */
+  readonly keyspace: string | undefined;
+  readonly prefix: string;
+  readonly findings: Findings;
+  readonly progress: Progress;
+}
 
 /** The keys of a keyspace, page by page. */
 export interface ExportedPage {
@@ -34,9 +44,10 @@ export async function* exportCluster(
 export async function* exportBackup(
   files: readonly NamedFile[],
   only: string | undefined,
+  warn: (warning: string) => void,
 ): AsyncGenerator<ExportedPage, void, undefined> {
   const { links, summary, warnings = [] } = await readChain(files);
-  for (const warning of warnings) process.stderr.write(`warning: ${warning}\n`);
+  for (const warning of warnings) warn(warning);
   for (const [at, { keyspace }] of summary.parts.entries()) {
     if (only !== undefined && keyspace !== only) continue;
     let [items, bytes] = [[] as BackupItem[], 0];
@@ -50,4 +61,11 @@ export async function* exportBackup(
     }
     yield { keyspace, items };
   }
+}
+
+/** Lets the replica learn of all keyspaces that have been created, if it can. Reading its settings makes it catch up. */
+export async function confirmKeyspaces(client: KvorumClient, findings: Findings): Promise<void> {
+  await client.status(); // Outside the retries, a wrong address fails at once.
+  const { access } = await settingsOf(client);
+  if (access?.current === false) findings.omit(LIST_UNCONFIRMED);
 }

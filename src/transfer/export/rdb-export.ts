@@ -1,26 +1,21 @@
 import { DATABASES } from '../../base/databases.js';
-import { KvorumError } from '../../base/errors/error.js';
 import type { KvorumClient } from '../../client/client.js';
-import { openCut } from '../shared/cluster/cut.js';
-import type { Findings } from '../shared/findings.js';
 import { isImporterItem, isMarkerItem } from '../import/follow/legacy/marks.js';
 import { librariesOf } from '../import/import-source.js';
+import { openCut } from '../shared/cluster/cut.js';
 import { copyKeyspace } from '../shared/cluster/keyspace-copy.js';
-import { OutputFile } from '../shared/files/output-file.js';
-import { Progress } from '../shared/progress.js';
+import type { OutputFile } from '../shared/files/output-file.js';
+import type { ExportOptions } from './export-source.js';
 import { RdbOutput, type RdbFormat } from './rdb-output.js';
 
-/** Writes the keyspaces of a running cluster, or only one, to stdout as the databases of their numbers. */
+/** Writes the keyspaces of a running cluster, or only one, to a file as the databases of their numbers. */
 export async function exportRdb(
   client: KvorumClient,
   format: RdbFormat,
-  only: string | undefined,
-  findings: Findings,
-  prefix = '',
+  file: OutputFile,
+  { findings, keyspace: only, prefix, progress }: ExportOptions,
 ): Promise<void> {
-  if (process.stdout.isTTY) throw new KvorumError('usage', 'An RDB file is binary: redirect it, as in > dump.rdb');
   using cut = await openCut(client, only === undefined ? [] : [only]);
-  const [progress, file] = [new Progress(), await OutputFile.open('-')];
   const all = await librariesOf(client);
   const needsCheck = format !== 'rdb-valkey-9' && all.length > 0;
   // Imported lazily: the module loads the Lua runtime.

@@ -1,7 +1,7 @@
 /** Compares the data of an import with the bounds of its keyspaces, which never stop the import itself. */
+import { kvorumLine } from '../../base/shell.js';
 import type { KeyspaceView } from '../../client/status.js';
 import type { CollectionType } from '../../kv/types.js';
-import { kvorumLine } from '../../cli/pasted-command.js';
 import { roomyBound, type DatabaseSize } from './bound-advice.js';
 import type { ImportContext, Page } from './import-source.js';
 import type { Target } from './import-targets.js';

@@ -1,16 +1,16 @@
 import { statSync } from 'node:fs';
+import { KvorumError } from '../../base/errors/error.js';
+import { visible } from '../../base/visible.js';
+import { isExpiringField } from '../../kv/collections/chunk.js';
 import { ITEMS_BYTES } from '../backup/format/frames.js';
 import type { BackupItem } from '../backup/format/items.js';
-import { KvorumError } from '../../base/errors/error.js';
-import { isExpiringField } from '../../kv/collections/chunk.js';
-import { visible } from '../../cli/output/visible.js';
-import type { ImportContext, ImportSource, Page } from './import-source.js';
-import type { Target } from './import-targets.js';
 import { chunksOf } from '../shared/files/input-file.js';
 import { LineJoiner, readLine, type ExportedItem } from '../shared/json/json-lines.js';
+import { textLines } from '../shared/json/text-lines.js';
 import { checkSize, elementsProblem, shownKey } from '../shared/key-limits.js';
 import { barText } from '../shared/progress.js';
-import { textLines } from '../shared/json/text-lines.js';
+import type { ImportContext, ImportSource, Page } from './import-source.js';
+import type { Target } from './import-targets.js';
 
 /** A file of JSON lines as the source of an import. A first pass validates every line. */
 export async function jsonSource(file: string, name: string, context: ImportContext): Promise<ImportSource> {

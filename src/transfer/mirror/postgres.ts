@@ -1,7 +1,7 @@
 import { Socket } from 'node:net';
 import type { Client, QueryResultRow } from 'pg';
 import { isKvorumError, KvorumError } from '../../base/errors/error.js';
-import { failureOf } from '../../cli/failure.js';
+import { failureOf } from '../../base/errors/failure.js';
 import { hasSplitPassword, malformedAddress } from '../shared/address.js';
 import type { TargetOptions } from './mirror-target.js';
 

@@ -6,9 +6,8 @@ import { assertDefined } from '../../base/assert.js';
 import { KvorumError } from '../../base/errors/error.js';
 import { hashSlot, hashTag } from '../../base/hash-slot.js';
 import { shownKey } from '../shared/key-limits.js';
+import { RedisConnection, type RedisAddress } from '../shared/redis.js';
 import { lastOfEach, targetChanged, type MirroredKey, type MirrorTarget, type TargetOptions } from './mirror-target.js';
-import { redisAddress, RedisConnection, type RedisAddress, type RedisLoginFiles } from '../shared/redis.js';
-import { withLogin } from '../../cli/redis-login.js';
 
 /** The name, after the prefix, of the hash that holds the mirror's state. */
 const STATE_KEY = 'kvorum:mirror';
@@ -62,9 +61,9 @@ export class RedisTarget implements MirrorTarget {
   /** The queue that serializes `apply` and `check`, which share one connection. */
   #turn: Promise<unknown> = Promise.resolve();
 
-  constructor(options: TargetOptions & { readonly prefix: string; readonly files?: RedisLoginFiles }) {
+  constructor(address: RedisAddress, options: TargetOptions & { readonly prefix: string }) {
     this.#options = options;
-    this.#address = withLogin(redisAddress(options.url), options.files ?? {});
+    this.#address = address;
     this.#prefix = options.prefix;
     this.#stateKey = `${options.prefix}${STATE_KEY}`;
     this.name = `Redis, keys ${options.prefix}*`;

@@ -1,8 +1,8 @@
 import { Buffer } from 'node:buffer';
-import type { PartHead } from '../backup/format/documents.js';
 import { KvorumError } from '../../base/errors/error.js';
+import { visible } from '../../base/visible.js';
 import type { KeyString } from '../../kv/types.js';
-import { visible } from '../../cli/output/visible.js';
+import type { PartHead } from '../backup/format/documents.js';
 import { shownKey, type SizeCode } from './key-limits.js';
 
 /** The names in a line of the report: enough to tell which keys are meant. */
@@ -53,7 +53,7 @@ export class Findings {
   readonly #omissions = new Set<string>();
   /** The command line that each warning advises, if any. */
   readonly #warnings = new Map<string, string | undefined>();
-  readonly #printed = new Set<string>();
+  readonly #taken = new Set<string>();
   #isMuted = false;
 
   /** Counts no keys until the result is disposed, for a pass over the source that another one repeats. */
@@ -83,7 +83,7 @@ export class Findings {
 
   warn(text: string, command?: string): void {
     this.#warnings.set(text, command);
-    this.#printed.delete(text);
+    this.#taken.delete(text);
   }
 
   add({ kind, text }: { readonly kind: 'omission' | 'warning'; readonly text: string }): void {
@@ -99,18 +99,16 @@ export class Findings {
     return [...this.#warnings.keys(), ...linesOf(this.#doubtfulKeys)];
   }
 
-  /** Prints the warnings since the last call. */
-  printWarnings(): void {
-    for (const line of this.#doubts.filter((each) => !this.#printed.has(each))) {
-      const command = this.#warnings.get(line);
-      process.stderr.write(`warning: ${visible(line)}\n${command === undefined ? '' : `${visible(command)}\n`}`);
-      this.#printed.add(line);
-    }
+  /** Returns the report's lines for the warnings since the last call. */
+  takeWarnings(): string[] {
+    const fresh = this.#doubts.filter((line) => !this.#taken.has(line));
+    for (const line of fresh) this.#taken.add(line);
+    return fresh.flatMap((line) => [`warning: ${line}`, this.#warnings.get(line) ?? []].flat()).map(visible);
   }
 
-  print(): void {
-    this.printWarnings();
-    for (const line of this.#leftOut) process.stderr.write(`left out: ${visible(line)}\n`);
+  /** Returns the report's remaining lines: the warnings not yet taken, and all omissions. */
+  takeReport(): string[] {
+    return [...this.takeWarnings(), ...this.#leftOut.map((line) => `left out: ${visible(line)}`)];
   }
 
   /** The fields of `-o json`. */

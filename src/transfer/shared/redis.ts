@@ -16,7 +16,7 @@ const TLS_REFUSAL = /CERT|^UNABLE_TO_|^ERR_SSL_/;
 /** The fields of INFO. */
 export type Info = ReadonlyMap<string, string>;
 
-/** The options of redis-login.ts. */
+/** The files that the `--redis-*` options name. */
 export interface RedisLoginFiles {
   readonly redisPasswordFile?: string;
   readonly redisCa?: string;

@@ -3,7 +3,7 @@
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import type { Overview } from '../../../src/cli/output/archive-overview.js';
+import type { Overview } from '../../../src/transfer/archive/cluster/overview.js';
 import { run } from '../../cli/program.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 import { TestCluster } from '../../cluster/test-cluster.js';

@@ -5,7 +5,8 @@ import { createSecureContext } from 'node:tls';
 import { fileURLToPath } from 'node:url';
 import t from 'tap';
 import type { KvorumError } from '../../../src/base/errors/error.js';
-import { failureOf, withoutPasswords } from '../../../src/cli/failure.js';
+import { failureOf } from '../../../src/base/errors/failure.js';
+import { withoutPasswords } from '../../../src/cli/masked-passwords.js';
 import { containing, exactly } from '../../fixtures/patterns.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 

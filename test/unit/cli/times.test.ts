@@ -1,5 +1,6 @@
 import t from 'tap';
-import { instant, localText } from '../../../src/cli/times.js';
+import { localText } from '../../../src/base/time-text.js';
+import { instant } from '../../../src/cli/times.js';
 import { exactly } from '../../fixtures/patterns.js';
 
 const NOW_MS = Date.UTC(2027, 2, 2, 14);

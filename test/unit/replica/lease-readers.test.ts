@@ -15,6 +15,7 @@ import { RedisTarget } from '../../../src/transfer/mirror/redis-target.js';
 import { connect, type WatchOptions } from '../../../src/client/client.js';
 import { StoppedDirectory } from '../../../src/replica/control/offline/directory.js';
 import { itemsOf, stateOf } from '../../../src/replica/control/offline/state.js';
+import { redisAddress } from '../../../src/transfer/shared/redis.js';
 import { Nodes } from '../../fixtures/nodes.js';
 import { startPostgres } from '../../fixtures/postgres-server.js';
 import { startRedisServer } from '../../fixtures/redis-server.js';
@@ -93,7 +94,11 @@ async function redisMirror(t: Test): Promise<Reader | null> {
   t.teardown(() => server.stop());
   const redis = await RawClient.open(server.port);
   t.teardown(() => redis.close());
-  await mirrored(t, `redis://127.0.0.1:${server.port}`, (options) => new RedisTarget({ ...options, prefix: '' }));
+  await mirrored(
+    t,
+    `redis://127.0.0.1:${server.port}`,
+    (options) => new RedisTarget(redisAddress(options.url), { ...options, prefix: '' }),
+  );
   return () => byCommand(redis, 'PEXPIRETIME', (reply) => (reply === -1 ? null : reply));
 }
 

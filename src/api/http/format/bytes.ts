@@ -49,6 +49,12 @@ export function bytesMembers(name: string, bytes: Uint8Array): string {
   return `"${name}":null,"${name}_base64":"${view.toString('base64')}"`;
 }
 
+/** Encodes bytes as one member of a document: `{ "key": "a" }` or `{ "key_base64": "/w==" }`. */
+export function bytesDocument(name: 'key' | 'member' | 'value', source: Uint8Array): Record<string, string> {
+  const bytes = Buffer.from(source.buffer, source.byteOffset, source.byteLength);
+  return isUtf8(bytes) ? { [name]: bytes.toString('utf8') } : { [`${name}_base64`]: bytes.toString('base64') };
+}
+
 /**
  * Yields the text of `valueMembers` in chunks of at most `chunkBytes` value bytes. That must be a multiple of 3, so
  * that base64 needs no padding between chunks.

@@ -2,7 +2,13 @@
 import { accessSync, constants, createWriteStream, existsSync, readdirSync, statSync } from 'node:fs';
 import { join } from 'node:path';
 import { pipeline } from 'node:stream/promises';
-import { Option } from 'commander';
+import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
+import { failureOf } from '../../../base/errors/failure.js';
+import { localText, utcText } from '../../../base/time-text.js';
+import { visible } from '../../../base/visible.js';
+import { withBackups, type NamedFile } from '../../backup/backup-chain.js';
+import { ScratchDisk, scratchFailure } from '../../shared/files/scratch-disk.js';
+import { bytesText, type Progress } from '../../shared/progress.js';
 import { recordsOf, type Contents } from '../contents.js';
 import { planAt, reachOf, restorableSpans, type Choice } from '../coverage.js';
 import { BLOBS, originOf, SEGMENTS } from '../objects.js';
@@ -10,14 +16,6 @@ import { backupAt } from '../replay.js';
 import { isDamage, openArchive } from '../segments.js';
 import { surveyArchive, type Survey } from '../survey.js';
 import type { ArchiveTarget } from '../target.js';
-import { systemClock } from '../../../base/clock.js';
-import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
-import { failureOf } from '../../../cli/failure.js';
-import { visible } from '../../../cli/output/visible.js';
-import { instant, localText, utcText } from '../../../cli/times.js';
-import { withBackups, type NamedFile } from '../../backup/backup-chain.js';
-import { bytesText, Progress } from '../../shared/progress.js';
-import { ScratchDisk, scratchFailure } from '../../shared/files/scratch-disk.js';
 import { isArchiveAddress, openTarget } from '../targets/targets.js';
 
 export interface Wanted {
@@ -29,12 +27,8 @@ export interface Wanted {
   readonly isForRestore: boolean;
   /** True if users are wanted even from a damaged archive. */
   readonly users?: boolean | undefined;
+  readonly progress: Progress;
   readonly warn: (warning: string) => void;
-}
-
-export function atOption(): Option {
-  const description = `for an archive: the time, such as 2027-03-02T14:02:59Z or '10 minutes ago'; local without a zone (default: the newest state)`;
-  return new Option('--at <time>', description).argParser((text) => instant(text, systemClock.wallMs()));
 }
 
 /** Whether the argument names a bucket, or a directory with segments. A replica's data directory has a `log` too. */
@@ -149,7 +143,7 @@ export async function withStores<Result>(
 }
 
 async function replayTo(file: string, target: ArchiveTarget, found: Survey, wanted: Wanted): Promise<void> {
-  const progress = new Progress();
+  const { progress } = wanted;
   const newestCatalog = ({ contents }: Survey): string | undefined => recordsOf(contents, 'catalog').at(-1)?.id;
   const attempt = async (known: Survey): Promise<void> => {
     const { contents, damage } = known;

@@ -1,10 +1,10 @@
 import { randomBytes } from 'node:crypto';
 import { mkdir, open, opendir, readdir, readFile, rename, stat, unlink } from 'node:fs/promises';
 import { dirname, join, resolve } from 'node:path';
-import type { ArchiveTarget, StoredObject } from '../target.js';
 import { systemClock } from '../../../base/clock.js';
 import { KvorumError } from '../../../base/errors/error.js';
-import { failureOf } from '../../../cli/failure.js';
+import { failureOf } from '../../../base/errors/failure.js';
+import type { ArchiveTarget, StoredObject } from '../target.js';
 import { checkedFolder, checkedName, isNamePart } from './object-names.js';
 
 const TEMPORARY_NAME = /^\.kvorum-[0-9a-f]{16}\.part$/;

@@ -1,5 +1,5 @@
-import type { ArchiveTarget } from '../target.js';
 import { KvorumError } from '../../../base/errors/error.js';
+import type { ArchiveTarget } from '../target.js';
 import { DirectoryTarget } from './directory-target.js';
 import { S3Target } from './s3-target.js';
 

@@ -1,15 +1,15 @@
 /** Gives restored keyspaces the Redis database numbers that they had, and users their rights in those databases. */
 import { sameGrant, type Grant } from '../../../access/grants.js';
 import type { User } from '../../../access/users.js';
-import type { BackupHead } from '../format/documents.js';
 import { databaseName, DATABASES, isKeyspaceOrLike, parseDatabaseName } from '../../../base/databases.js';
 import { KvorumError } from '../../../base/errors/error.js';
+import { shellWord } from '../../../base/shell.js';
+import { visible } from '../../../base/visible.js';
 import type { KvorumClient } from '../../../client/client.js';
 import { KEYSPACES_MAX } from '../../../config/options.js';
-import { visible } from '../../../cli/output/visible.js';
-import type { Warn } from './restore-keyspaces.js';
 import { RETRY_TIMEOUT_MS, withRetries } from '../../shared/retries.js';
-import { shellWord } from '../../../base/shell.js';
+import type { BackupHead } from '../format/documents.js';
+import type { Warn } from './restore-keyspaces.js';
 
 /** The keyspace that `--into` means: a number is a Redis database, unless a keyspace has that name or no such database can exist. */
 export async function keyspaceMeant(client: KvorumClient, into: string): Promise<string> {

@@ -4,6 +4,11 @@ import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promi
 import { isDeepStrictEqual } from 'node:util';
 import { assertDefined } from '../../../base/assert.js';
 import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
+import type { RestoringClient } from '../../shared/cluster/frame-sender.js';
+import { ItemSender } from '../../shared/cluster/senders.js';
+import { barText, bytesText } from '../../shared/progress.js';
+import type { Info, RedisAddress, SlotRange } from '../../shared/redis.js';
+import { withRetries } from '../../shared/retries.js';
 import { Applier } from '../applier/applier.js';
 import { Checkpoint, checkpointMarker } from '../applier/checkpoint.js';
 import { Databases } from '../applier/databases.js';
@@ -11,14 +16,9 @@ import { handOver } from '../applier/finish.js';
 import { readJournal } from '../applier/journal.js';
 import type { CommandStream } from '../applier/stream.js';
 import { warnOfStored } from '../bound-tally.js';
-import type { RestoringClient } from '../../shared/cluster/frame-sender.js';
 import type { ImportSource } from '../import-source.js';
-import { barText, bytesText } from '../../shared/progress.js';
 import { RedisFiles } from '../redis-files/file-source.js';
 import { layoutOf, mastersOf } from '../redis/redis-source.js';
-import type { Info, RedisAddress, SlotRange } from '../../shared/redis.js';
-import { withRetries } from '../../shared/retries.js';
-import { ItemSender } from '../../shared/cluster/senders.js';
 import { largestAccounts } from './accounts.js';
 import {
   CHOICES,
@@ -267,7 +267,7 @@ class Attempt implements Disposable {
     await checkEmptyOnes(this.#address, used, this.#cluster, this.#context);
     await checkSnapshots(sources, this.#context);
     await ask(this.#address, this.#context, (redis) => warnOfHabits(redis, used, findings));
-    this.#printWarnings();
+    this.#reportWarnings();
     await this.#discardCopy(acceptsOtherHistory);
     checkpoint.note({ excluded: this.#context.targets.exclusions.patterns });
     for (const { database } of sources.flatMap(({ targets }) => targets)) await databases.get(database ?? 0, overwrite);
@@ -341,9 +341,9 @@ class Attempt implements Disposable {
     }
   }
 
-  #printWarnings(): void {
-    this.#context.progress.end();
-    this.#context.findings.printWarnings();
+  #reportWarnings(): void {
+    const { findings, progress } = this.#context;
+    for (const line of findings.takeWarnings()) progress.line(line);
   }
 
   /** Reads the cluster's own account, since the data and the bounds may have changed after the snapshot. */
@@ -357,7 +357,7 @@ class Attempt implements Disposable {
       if (isDue && database in this.#checkpoint.state.databases && warnOfStored(this.#context, view))
         this.#overfull.add(keyspace);
     }
-    this.#printWarnings();
+    this.#reportWarnings();
   }
 
   async #confirmMasters(): Promise<void> {

@@ -2,10 +2,10 @@
 import { closeSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
-import { visible } from '../../../cli/output/visible.js';
+import { visible } from '../../../base/visible.js';
+import type { Info, RedisAddress } from '../../shared/redis.js';
 import { FileReader, type OpenFile } from '../redis-files/file-reader.js';
 import { streamDatabaseOf } from '../redis-files/rdb-file.js';
-import type { Info, RedisAddress } from '../../shared/redis.js';
 import { numberIn } from '../redis/source-memory.js';
 import { otherHistory, StartOver, type FollowContext, type Position } from './context.js';
 import { Connection, LinkBroken } from './link-connection.js';

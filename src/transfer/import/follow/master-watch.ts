@@ -1,9 +1,9 @@
 /** Watches a master and its replicas, because a deposed master may call itself the master for a long time. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isKvorumError, type KvorumError } from '../../../base/errors/error.js';
-import type { Checkpoint } from '../applier/checkpoint.js';
-import { kvorumLine } from '../../../cli/pasted-command.js';
+import { kvorumLine } from '../../../base/shell.js';
 import { atHost, RedisConnection, type Info, type RedisAddress } from '../../shared/redis.js';
+import type { Checkpoint } from '../applier/checkpoint.js';
 import { OtherHistory, type FollowContext } from './context.js';
 import type { MasterLink } from './master-link.js';
 import { afterReading, isSuspect, replicasIn, standingOf, usesWait, type Standing } from './source-rules.js';

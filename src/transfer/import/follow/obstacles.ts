@@ -1,18 +1,18 @@
 /** Finds the obstacles to `--follow` without writing, for the dry run and for the run itself. */
 import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
 import { CALLS } from '../../../commands/table.js';
-import { checkHashSlots, isImporting, keyspaceInUse } from '../applier/databases.js';
 import { PRIVATE_RECORDS_LEVEL } from '../../../kv/feature-level.js';
-import { BoundTally } from '../bound-tally.js';
 import { CollectionSupport, hasLeader } from '../../shared/collection-support.js';
 import type { Findings } from '../../shared/findings.js';
+import { barText } from '../../shared/progress.js';
+import { redisCliLine } from '../../shared/redis-advice.js';
+import type { Info, RedisAddress, RedisConnection } from '../../shared/redis.js';
+import { checkHashSlots, isImporting, keyspaceInUse } from '../applier/databases.js';
+import { BoundTally } from '../bound-tally.js';
 import type { ImportSource } from '../import-source.js';
 import type { Target } from '../import-targets.js';
 import { countLoadable } from '../preflight.js';
-import { barText } from '../../shared/progress.js';
-import { redisCliLine } from '../../../cli/redis-login.js';
 import { databasesOf, mastersOf } from '../redis/redis-source.js';
-import type { Info, RedisAddress, RedisConnection } from '../../shared/redis.js';
 import { backlogAdviceOf, numberIn } from '../redis/source-memory.js';
 import type { FollowContext } from './context.js';
 import { keyspacesMarkedBy05, UNFINISHED_05 } from './legacy/marks.js';

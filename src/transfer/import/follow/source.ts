@@ -2,10 +2,10 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
 import { HASH_SLOTS } from '../../../base/hash-slot.js';
-import { kvorumLine } from '../../../cli/pasted-command.js';
-import { loginWords } from '../../../cli/redis-login.js';
-import { mastersOf } from '../redis/redis-source.js';
+import { kvorumLine } from '../../../base/shell.js';
+import { loginWords } from '../../shared/redis-advice.js';
 import { RedisConnection, type Info, type RedisAddress, type SlotRange } from '../../shared/redis.js';
+import { mastersOf } from '../redis/redis-source.js';
 import { RETRY_MS, type FollowContext } from './context.js';
 import { masterIn } from './source-rules.js';
 

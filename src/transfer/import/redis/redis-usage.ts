@@ -1,13 +1,13 @@
 /** Reports what a Redis server relies on besides its keys: commands that Kvorum lacks, eviction, and settings. */
 import { COMMANDS } from '../../../api/resp/commands/registry.js';
+import { kvorumLine } from '../../../base/shell.js';
 import { OPTION_OF_SETTING } from '../../../config/redis-options.js';
-import { kvorumLine } from '../../../cli/pasted-command.js';
-import { advisedBound, isBounded } from '../bound-advice.js';
-import type { BoundTally } from '../bound-tally.js';
 import type { Findings } from '../../shared/findings.js';
-import type { ImportContext } from '../import-source.js';
 import { bytesText } from '../../shared/progress.js';
 import type { Info, RedisConnection } from '../../shared/redis.js';
+import { advisedBound, isBounded } from '../bound-advice.js';
+import type { BoundTally } from '../bound-tally.js';
+import type { ImportContext } from '../import-source.js';
 
 /** Commands that Redis' own replicas send. */
 const REPLICATION = /^(?:psync|sync|replconf)$/;

@@ -1,5 +1,5 @@
 import { isKvorumError, KvorumError, toKvorumError } from '../../../base/errors/error.js';
-import { failureOf } from '../../../cli/failure.js';
+import { failureOf } from '../../../base/errors/failure.js';
 
 /** The error for a failed read or write. `what` names the file. A wrong path is `file_unusable`, and a full disk `system_failed`. */
 export function fileError(what: string, cause: unknown): KvorumError {

@@ -4,12 +4,12 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { logIndex, term } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
+import { failureOf } from '../../../base/errors/failure.js';
 import { systemScheduler } from '../../../base/scheduler.js';
 import { UNKNOWN_MEMBERSHIP } from '../../../engines/raft/membership.js';
 import { nodeFileSystem } from '../../../storage/node-file-system.js';
 import { RunHost, RunStore } from '../../../storage/runs/index.js';
 import type { CheckpointChange, CheckpointMark, CheckpointReader, KeyRange } from '../../../storage/storage.js';
-import { failureOf } from '../../../cli/failure.js';
 import { temporary } from './temporary.js';
 
 /** A placeholder for the checkpoint mark, which only recovery reads: a scratch store is never reopened. */

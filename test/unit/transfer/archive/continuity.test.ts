@@ -8,6 +8,7 @@ import { archivesOf, forgetArchive } from '../../../../src/api/archive-records.j
 import { localSource } from '../../../../src/api/archive-source.js';
 import { submitted } from '../../../../src/api/resp/keyspace-promises.js';
 import { Archiver } from '../../../../src/transfer/archive/archiver.js';
+import type { Overview } from '../../../../src/transfer/archive/cluster/overview.js';
 import { recordsOf, type Contents } from '../../../../src/transfer/archive/contents.js';
 import { deletionsOf, planAt, restorableSpans } from '../../../../src/transfer/archive/coverage.js';
 import { backupAt } from '../../../../src/transfer/archive/replay.js';
@@ -16,7 +17,6 @@ import { DOUBTFUL_BREAKS, type ArchiveSource } from '../../../../src/transfer/ar
 import type { ArchiveTarget } from '../../../../src/transfer/archive/target.js';
 import { KvorumError } from '../../../../src/base/errors/error.js';
 import { commandOf } from '../../../../src/api/resp/across/move-side.js';
-import type { Overview } from '../../../../src/cli/output/archive-overview.js';
 import { frozenTarget } from '../../../../src/lab/sim/clients/archive/target.js';
 import { adminOf } from '../../../../src/replica/routing/keyspace-admin.js';
 import { SimulatedFileSystem } from '../../../../src/storage/memory/simulated-file-system.js';

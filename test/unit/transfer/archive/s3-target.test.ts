@@ -205,7 +205,7 @@ t.test('only a bucket needs the client, which prints no warning', async (t) => {
   // Node.js takes the nearest folder of a package, so an empty one hides the installed client.
   const hidden = { '@aws-sdk': { 'client-s3': { 'package.json': '{}' } } };
   const copy = testDirectory(t, { 'package.json': '{ "type": "module" }', node_modules: hidden });
-  for (const path of ['base', 'cli/failure.js', 'transfer/archive/targets']) {
+  for (const path of ['base', 'transfer/archive/targets']) {
     cpSync(join(SOURCES, path), join(copy, path), { recursive: true });
   }
   t.equal((await open(copy, copy)).stderr, '');

@@ -1,5 +1,6 @@
 import { getSystemErrorMap } from 'node:util';
-import { isKvorumError, KvorumError, toKvorumError } from '../base/errors/error.js';
+import { isKvorumError, KvorumError, toKvorumError } from './error.js';
+import { isError } from './is-error.js';
 
 /** System errors that a different path, or different permissions, would avoid. */
 const PATH_CODES: ReadonlySet<string> = new Set(
@@ -16,7 +17,7 @@ const CERTIFICATE_CODES = /^ERR_OSSL_/;
  * files and machine; only the rest is `internal`. `subject` names the file of an error that has no path, such as stdout.
  */
 export function failureOf(error: unknown, subject?: string): KvorumError {
-  if (isKvorumError(error) || !(error instanceof Error)) return toKvorumError(error);
+  if (isKvorumError(error) || !isError(error)) return toKvorumError(error);
   const { code, dest, errno, message, path, syscall } = error as NodeJS.ErrnoException & { readonly dest?: string };
   const options = { cause: error };
   if (typeof code !== 'string') return toKvorumError(error);
@@ -28,33 +29,4 @@ export function failureOf(error: unknown, subject?: string): KvorumError {
   const file = dest ?? path ?? subject;
   const detail = `${file === undefined ? '' : `${file}: `}${reason} (${code} in ${syscall})`;
   return new KvorumError(PATH_CODES.has(code) ? 'file_unusable' : 'system_failed', detail, options);
-}
-
-/**
- * Patterns that capture a label and the secret after it. In a message `lead` must precede them, which distinguishes an
- * address from a key like `user:ann@b`.
- */
-const PASSWORDS: readonly (readonly [pattern: RegExp, lead: string, mask: string])[] = [
-  // URL passwords, up to the last `@`: without percent-encoding they may contain any character.
-  [/^(?:[^:]*:\/+)?([^:/]*:)(.+@)/s, '/', '***@'],
-  [/[?& ](password=)([^& ]+)/i, '', '***'],
-  // Secrets in an unknown flag or a malformed --set, and tokens anywhere.
-  [/^(--pass\w*=|auth\.password[:=]|session\.key[:=])(.+)/s, '', '***'],
-  [/(kvt_[A-Za-z0-9]{8}_)([\w-]{32})/, '', '***'],
-];
-
-/** Masks the passwords in the addresses among `inputs` (arguments, environment), wherever a message repeats them. */
-export function withoutPasswords(text: string, inputs: readonly (string | undefined)[]): string {
-  let masked = text;
-  for (const input of inputs.flatMap((each = '') => [each, ...each.split(',')])) {
-    for (const [pattern, lead, mask] of PASSWORDS) {
-      const [, label, secret] = pattern.exec(input) ?? [];
-      if (secret === undefined) continue;
-      // Messages quote some inputs as JSON.
-      for (const form of [secret, JSON.stringify(secret).slice(1, -1)]) {
-        masked = masked.replaceAll(`${lead}${label}${form}`, () => `${lead}${label}${mask}`);
-      }
-    }
-  }
-  return masked;
 }

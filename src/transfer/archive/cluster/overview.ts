@@ -1,0 +1,92 @@
+/** The overview of an archive: its restorable times, gaps, deletions and damage. */
+import { utcText } from '../../../base/time-text.js';
+import { recordsOf, type Contents, type Deletion } from '../contents.js';
+import { deletionsOf, planAt, restorableSpans } from '../coverage.js';
+import { BLOBS, originOf, SEGMENTS } from '../objects.js';
+import { neededObjects, surveyArchive, type Survey } from '../survey.js';
+import type { ArchiveTarget } from '../target.js';
+
+interface Period {
+  readonly from: string;
+  readonly to: string;
+}
+
+/** The JSON output. Times are ISO 8601 in UTC, as --at takes them. */
+export interface Overview {
+  readonly target: string;
+  /** Empty if damage has made the contents unreadable. */
+  readonly cluster: string;
+  readonly objects: number;
+  readonly bytes: number;
+  readonly restorable: readonly Period[];
+  /** Periods in which the named keyspaces cannot be restored, and all others can. */
+  readonly gaps: readonly (Period & { readonly keyspaces: readonly string[] })[];
+  /** `before` is the last time at which the keys were there. `only` appears if that is in a gap: the keyspaces that have none. */
+  readonly deletions: readonly (Pick<Deletion, 'action' | 'detail' | 'keyspaces'> & {
+    readonly before: string;
+    readonly only?: readonly string[];
+  })[];
+  /** The times of the copies of each leaderless keyspace. */
+  readonly copies: Readonly<Record<string, readonly string[]>>;
+  readonly damage: readonly string[];
+}
+
+/** The chains may end a little before the catalog does, since an idle partition is read less often. That is no gap. */
+const OPEN_GAP_MS = 30_000;
+
+function gapsOf(contents: Contents): Overview['gaps'] {
+  const spans = restorableSpans(contents);
+  const { catalogMs } = contents.summary;
+  const names = new Set(recordsOf(contents, 'lifetime').map(({ keyspace }) => keyspace));
+  const ofEach = [...names].flatMap((name) => restorableSpans(contents, [name]));
+  const edges = [...new Set(ofEach.flatMap(([fromMs, toMs]) => [fromMs, toMs + 1]))].sort((one, other) => one - other);
+  return spans.flatMap(([, endMs], at) => {
+    const toMs = (spans[at + 1]?.[0] ?? (catalogMs - endMs > OPEN_GAP_MS ? catalogMs + 1 : 0)) - 1;
+    if (toMs <= endMs) return [];
+    // A gap is listed in parts, since each keyspace may enter and leave it at another time.
+    const starts = [endMs + 1, ...edges.filter((ms) => ms > endMs + 1 && ms <= toMs)];
+    return starts.map((fromMs, part) => ({
+      from: utcText(fromMs),
+      to: utcText((starts[part + 1] ?? toMs + 1) - 1),
+      keyspaces: planAt(contents, fromMs).lacking,
+    }));
+  });
+}
+
+function shownDeletion(
+  contents: Contents,
+  { action, beforeMs, detail, keyspaces }: Deletion,
+): Overview['deletions'][number] {
+  const { choices, lacking } = planAt(contents, beforeMs);
+  const only = keyspaces.filter((name) => choices.some(({ keyspace }) => keyspace === name));
+  return { before: utcText(beforeMs), action, keyspaces, detail, ...(lacking.length > 0 && { only }) };
+}
+
+/** Lists the target. Unless `found` is from a survey, a missing object causes one, so that no lost time is shown as restorable. */
+export async function overviewOf(target: ArchiveTarget, found: Survey, isSurveyed: boolean): Promise<Overview> {
+  const names = new Set<string>();
+  let bytes = 0;
+  for (const folder of [SEGMENTS, BLOBS]) {
+    for await (const object of target.list(folder)) {
+      if (originOf(object.name) === null) continue;
+      names.add(object.name);
+      bytes += object.bytes;
+    }
+  }
+  const isKnown = isSurveyed || [...neededObjects(found.contents)].every((name) => names.has(name));
+  const { contents, damage } = isKnown ? found : await surveyArchive(target, found, () => undefined);
+  const copies = new Map<string, string[]>();
+  for (const { atMs, keyspace } of recordsOf(contents, 'copy'))
+    copies.set(keyspace, [...(copies.get(keyspace) ?? []), utcText(atMs)]);
+  return {
+    target: target.address,
+    cluster: contents.summary.cluster,
+    objects: names.size,
+    bytes,
+    restorable: restorableSpans(contents).map(([fromMs, toMs]) => ({ from: utcText(fromMs), to: utcText(toMs) })),
+    gaps: gapsOf(contents),
+    deletions: deletionsOf(contents).map((deletion) => shownDeletion(contents, deletion)),
+    copies: Object.fromEntries(copies),
+    damage: damage.map(({ message }) => message),
+  };
+}
