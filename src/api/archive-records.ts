@@ -71,7 +71,7 @@ function recordAfter(all: readonly ArchiveRecord[], report: Report, router: Rout
     reports: Math.max(stored?.reports ?? 0, report.reports) + 1,
     restorableToMs: report.restorableToMs ?? stored?.restorableToMs ?? null,
     trouble: report.trouble?.slice(0, TROUBLE_CHARACTERS_MAX) ?? null,
-    historyId: writtenId ?? router.historyId ?? null,
+    historyId: writtenId ?? router.historyId,
     sinceMs: Math.min(stored?.sinceMs ?? nowMs, nowMs),
     reportedMs: nowMs,
   };

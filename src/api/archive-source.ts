@@ -77,7 +77,7 @@ async function catalogOf(router: Router): Promise<Catalog> {
   const isCurrent = (await catchUp(router)) && router.system?.isFollowed !== false;
   return {
     cluster: router.cluster,
-    historyId: router.historyId ?? null,
+    historyId: router.historyId,
     completeMs: isCurrent ? completeMsOf(router, askedMs) : 0,
     settings: settingsOf(router, isCurrent),
     drops: router.system?.drops ?? [],

@@ -59,7 +59,7 @@ function detailOf(
 }
 
 export function archiveWarnings(router: Router): readonly Warning[] {
-  const { historyId = null } = router;
+  const { historyId } = router;
   return archivesOf(router).flatMap((record) => {
     const view = viewOf(record, router.nowMs());
     const isRecovered = historyId !== null && (record.historyId ?? historyId) !== historyId;

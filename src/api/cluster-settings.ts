@@ -39,7 +39,7 @@ export function settingsOf(router: Router, current: boolean): ClusterSettings {
       ...optionsOf({ ...config, partitions: partitions?.groups.length ?? 1 }),
       ...(leaderless && { conflicts: leaderless.conflicts }),
     };
-    const database = router.databases?.findIndex((each) => each?.name === name) ?? -1;
+    const database = router.databases.findIndex((each) => each?.name === name);
     const saved = {
       options,
       ...(database !== -1 && { database }),
@@ -53,7 +53,7 @@ export function settingsOf(router: Router, current: boolean): ClusterSettings {
   return {
     keyspaces: Object.fromEntries(keyspaces),
     ...(redis.length > 0 && { redis: Object.fromEntries(redis) }),
-    protected: router.access?.isOpen === false,
+    protected: !router.access.isOpen,
     access: {
       // Only a hash of the replicas' shared secret leaves the cluster.
       realm: secret === null ? null : createHash('sha256').update(`realm ${secret}`).digest('hex').slice(0, 32),

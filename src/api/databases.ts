@@ -13,7 +13,7 @@ export const TRIED_ARGUMENTS_MAX = 256;
 
 /** The Redis database number of a keyspace; null if it has none. */
 export function databaseOf(router: Router, keyspace: Keyspace): number | null {
-  const database = (router.databases ?? router.keyspaces).indexOf(keyspace);
+  const database = router.databases.indexOf(keyspace);
   return database === -1 ? null : database;
 }
 
@@ -21,7 +21,7 @@ export function databaseOf(router: Router, keyspace: Keyspace): number | null {
 export function keyspaceOrDatabase(router: Router, name: string): Keyspace | undefined {
   const known = router.keyspace(name);
   const number = known === undefined ? parseDatabaseName(name)?.database : undefined;
-  const database = number === undefined ? known : router.database?.(number);
+  const database = number === undefined ? known : router.database(number);
   return database instanceof KvorumError || database?.name !== name ? undefined : database;
 }
 

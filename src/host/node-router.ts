@@ -30,7 +30,6 @@ import { linkClientOrders } from './client-orders.js';
 import type { DatabaseSummary } from './messages.js';
 import { groupChecks, keyspaceCheck, partitionChecks, repairChecks, type ReadinessSources } from './readiness.js';
 import { ReplicaAccess } from './replica-access.js';
-import { SYSTEM_GROUP } from '../replica/control/metadata/records.js';
 import { askIdleSeconds } from '../replica/routing/forwarding/idle-times.js';
 import { withBound } from '../replica/accounts/alterations.js';
 
@@ -171,15 +170,6 @@ export class NodeRouter implements Router {
 
   get access(): AccessControl {
     return this.#access.control;
-  }
-
-  get hasSystemMembers(): boolean {
-    return this.#options.replica.system?.reconciler.late.includes(SYSTEM_GROUP) !== true;
-  }
-
-  get lateKeyspaces(): readonly string[] {
-    const late = this.#options.replica.system?.reconciler.late ?? [];
-    return [...new Set(late.flatMap((group) => (group === SYSTEM_GROUP ? [] : parseGroupId(group).keyspace)))];
   }
 
   get skipsFsync(): boolean {
@@ -325,7 +315,7 @@ export class NodeRouter implements Router {
     return this.#options.warnings.all;
   }
 
-  get unsoundCopies(): NonNullable<Router['unsoundCopies']> {
+  get unsoundCopies(): Router['unsoundCopies'] {
     const { damaged, differing, rebuilding } = this.#options.replica.repair.status();
     return [
       ...rebuilding.map(({ group }) => ({ ...parseGroupId(group), state: 'rebuilding' as const })),

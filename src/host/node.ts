@@ -31,7 +31,6 @@ import { exchangeAt } from '../storage/pinned-directory.js';
 import type { Storage } from '../storage/storage.js';
 import { Certificates } from '../tls/certificates.js';
 import { assembleReplica, type AssemblyOptions } from './assembly.js';
-import { embeddedRouter, type EmbeddedRouter } from './embedded-router.js';
 import type { GroupRole, RecoverySummary, ReplicaEndpoints } from './messages.js';
 import { createLinks, type LinksOptions } from './links.js';
 import type { Memtables, FullHeap } from './full-heap.js';
@@ -73,7 +72,9 @@ export interface ReplicaNode {
   readonly id: ReplicaId;
   readonly endpoints: ReplicaEndpoints;
   readonly recovered: RecoverySummary | null;
-  readonly router: EmbeddedRouter;
+  /** @internal */
+  readonly router: NodeRouter;
+  /** @internal */
   readonly replica: Replica;
   /** Shuts down gracefully: fails readiness, hands over leadership, finishes requests, fsyncs and closes. */
   drain(): Promise<void>;
@@ -341,7 +342,7 @@ class RunningNode implements ReplicaNode {
   readonly id: ReplicaId;
   readonly endpoints: ReplicaEndpoints;
   readonly recovered: RecoverySummary | null;
-  readonly router: EmbeddedRouter;
+  readonly router: NodeRouter;
   readonly replica: Replica;
   readonly #parts: Parts;
   #closing: Promise<void> | null = null;
@@ -349,7 +350,7 @@ class RunningNode implements ReplicaNode {
   constructor(parts: Parts) {
     this.#parts = parts;
     this.id = parts.config.id;
-    this.router = embeddedRouter(parts.router);
+    this.router = parts.router;
     this.replica = parts.replica;
     this.recovered = parts.recovered;
     this.endpoints = {

@@ -50,7 +50,7 @@ export interface ReplicaOptions {
   /** Called with a message that a script published while it served a request forwarded by another replica. */
   readonly onPublished?: (message: ScriptMessage) => void;
   /** See MemberOptions. */
-  readonly scriptReplica?: ScriptReplica;
+  readonly scriptReplica: ScriptReplica;
   readonly backlog?: Backlog | undefined;
   /** Called for each applied entry; a hook for invariant checks only. */
   readonly onApplied?: (group: GroupId, entry: Entry) => void;

@@ -82,8 +82,8 @@ export interface PeerApi {
 /** The replica as the client protocols (api/http, api/resp) see it. Neither of them knows engines, logs or peers. */
 export interface Router {
   readonly cluster: string;
-  /** The cluster's history id; null or absent while this replica knows none. */
-  readonly historyId?: string | null;
+  /** The cluster's history id; null while this replica knows none. */
+  readonly historyId: string | null;
   readonly self: ReplicaId;
   readonly region: string | null;
   /**
@@ -96,13 +96,13 @@ export interface Router {
   configOf(name: string): KeyspaceConfig | undefined;
   /** The size, bound and policy of each keyspace. */
   readonly accounts: Accounts;
-  /** The keyspaces by Redis database number, with gaps. If absent, the default keyspace is 0 and the others follow. */
-  readonly databases?: readonly (Keyspace | undefined)[];
+  /** The keyspaces by Redis database number, with gaps. */
+  readonly databases: readonly (Keyspace | undefined)[];
   /**
    * The keyspace of a Redis database number, which may be an unwritten database. Returns the reason if a number below
-   * DATABASES has none, and undefined for higher numbers. If absent, only `databases` exist.
+   * DATABASES has none, and undefined for higher numbers.
    */
-  database?(number: number): Keyspace | KvorumError | undefined;
+  database(number: number): Keyspace | KvorumError | undefined;
   /** Cluster management; absent without a system group, when only the topology's keyspaces exist. */
   readonly system?: SystemControl;
   /** The keyspace that `/kv/…` and Redis database 0 use. */
@@ -111,47 +111,43 @@ export interface Router {
   readonly replicas: readonly ReplicaInfo[];
   /** The means to send API requests to other replicas; absent if there are no peer links. */
   readonly peerApi?: PeerApi;
-  /** Carries CLIENT KILL and its like to all replicas; if absent, they concern only the Redis port that gets them. */
-  readonly clientOrders?: ClientOrders;
+  /** Carries CLIENT KILL and its like to all replicas. */
+  readonly clientOrders: ClientOrders;
   /** The shortest time since a client of a connected peer has used the key with this `useHashOf`; Infinity without peers. */
-  peerIdleSeconds?(keyspace: string, hash: number): Promise<number>;
+  peerIdleSeconds(keyspace: string, hash: number): Promise<number>;
   /** The feature level of the cluster; absent if all groups are leaderless. */
   readonly featureLevel?: ClusterLevelView | undefined;
   /** Replaces the random numbers in the private keys of COPY and MOVE, so that a simulation can be repeated. */
   readonly mintLoadId?: (() => number) | undefined;
   /** The replica's TLS certificates; absent without TLS. */
   readonly certificates?: Certificates;
-  /** @deprecated Use `system.members.changes`. Whether the system group's members match the cluster's. */
-  readonly hasSystemMembers?: boolean;
   /** True if the topology has `memory: true` or `storage.fsync: false`, so that no write is known to be durable. */
-  readonly skipsFsync?: boolean;
-  /** @deprecated Use `system.members.changes`. Keyspaces whose members do not yet match the cluster's voters. */
-  readonly lateKeyspaces?: readonly string[];
-  /** Authentication and authorization; if absent, every client may do everything. */
-  readonly access?: AccessControl;
+  readonly skipsFsync: boolean;
+  /** Authentication and authorization. */
+  readonly access: AccessControl;
   /** Per-client rate and connection limits; if absent, there are none. */
   readonly quota?: Quota;
   uptimeMs(): number;
   /** The cluster time, by which keys expire, as Unix time in milliseconds. */
   nowMs(): number;
-  /** The codec of X-Kvorum-Session tokens; absent if this replica issues none. */
-  readonly sessions?: SessionTokens;
+  /** The codec of X-Kvorum-Session tokens. */
+  readonly sessions: SessionTokens;
   /** The liveness checks, which use only local facts and never depend on a quorum. */
   liveness(): readonly HealthCheck[];
   /** The readiness checks of the replica, and of the named keyspaces; by default of all its groups. */
   readiness(keyspaces?: readonly string[]): readonly HealthCheck[];
-  /** The active warnings; absent if the replica is not monitored. */
-  readonly warnings?: readonly Warning[];
+  /** The active warnings. */
+  readonly warnings: readonly Warning[];
   /** The local copies that are damaged, differ from their peers' or are being rebuilt. */
-  readonly unsoundCopies?: readonly {
+  readonly unsoundCopies: readonly {
     readonly keyspace: string;
     readonly partition: number;
     readonly state: CopyState;
   }[];
   /** How far this replica is on its way out, and which peers are leaving. */
-  readonly departure?: Pick<Departure, 'departing' | 'includes' | 'isFenced' | 'onDismissal' | 'onProbe' | 'stage'>;
-  /** Which replicas have slow disks, and which serve a keyspace; absent if there are no peer links. */
-  readonly health?: Pick<PeerHealth, 'peersServing' | 'serves' | 'slow'>;
+  readonly departure: Pick<Departure, 'departing' | 'includes' | 'isFenced' | 'onDismissal' | 'onProbe' | 'stage'>;
+  /** Which replicas have slow disks, and which serve a keyspace. */
+  readonly health: Pick<PeerHealth, 'peersServing' | 'serves' | 'slow'>;
   readonly draining: boolean;
   readonly heldRequests: Pick<HeldRequests, 'wake' | 'when'>;
   /**
@@ -160,12 +156,12 @@ export interface Router {
    */
   atTurnEnd(flush: () => void): void;
   /** Sends heartbeats that are due. A long read calls it every few milliseconds. */
-  keepAlive?(): void;
+  keepAlive(): void;
   /** Reports that a request of at least LIMITS.largeValueBytes is arriving, which may stall the replica. */
-  onLargeData?(): void;
-  /** Decides when heavy reads run. Without it they run at once. */
-  readonly share?: FairShare;
-  readonly scriptReplica?: ScriptReplica | undefined;
+  onLargeData(): void;
+  /** Decides when heavy reads run. */
+  readonly share: FairShare;
+  readonly scriptReplica: ScriptReplica;
   links(): readonly PeerLinkStatus[];
   /** This replica's metrics in the Prometheus text format. */
   metricsText(): Promise<string>;
@@ -173,9 +169,9 @@ export interface Router {
   /** Counts a refused request, by protocol and error code. */
   countRefused(api: 'http' | 'resp', code: string): void;
   /** Counts a response whose session token omits part of the session's position because it grew too large. */
-  countSessionDropped?(): void;
+  countSessionDropped(): void;
   /** Notes that the snapshot of a partition, taken at `takenMs` since 1970, was sent whole. */
-  onBackupSent?(takenMs: number): void;
+  onBackupSent(takenMs: number): void;
   /** Records the latency of `count` requests (one by default) that took the same time. */
   observeRequest(
     api: 'http' | 'resp',

@@ -4,6 +4,7 @@ import { replicaId } from '../../src/base/brand.js';
 import { raftStatus } from '../../src/engines/engine.js';
 import type { MembersChanged } from '../../src/client/members.js';
 import type { ReplicaNode } from '../../src/host/node.js';
+import { membershipsOf, statusOf, transferLeader } from '../../src/replica/routing/keyspace-admin.js';
 import { exactly } from '../fixtures/patterns.js';
 import { Caller } from '../fixtures/replica/caller.js';
 import { retryUntil, until } from '../fixtures/until.js';
@@ -52,7 +53,7 @@ async function leaderOf(cluster: TestCluster): Promise<ReplicaNode> {
 }
 
 function votersOf(node: ReplicaNode): string[] {
-  return [...node.router.defaultKeyspace.memberships().committed.membership.voters].sort();
+  return [...membershipsOf(node.router.defaultKeyspace).committed.membership.voters].sort();
 }
 
 /** Resolves when every running replica knows, as committed, that these vote. */
@@ -171,7 +172,7 @@ t.test('a dead voter is replaced, whichever replica dies meanwhile', async (t) =
   const interrupted = cluster.client(asked).addMember(n4, { promote: true });
   interrupted.catch(() => undefined); // It may be done, refused, or not known to be done.
   await retryUntil('n4 is a member, at least one that learns', () => {
-    const { learners, voters } = first.router.defaultKeyspace.memberships().latest.membership;
+    const { learners, voters } = membershipsOf(first.router.defaultKeyspace).latest.membership;
     return [...learners, ...voters].some((id) => id === 'n4');
   });
   await cluster.kill(first.id);
@@ -188,7 +189,7 @@ t.test('a dead voter is replaced, whichever replica dies meanwhile', async (t) =
   const leader = await leaderOf(cluster);
   const follower = leader.id === asked ? other : asked;
   await retryUntil('n4 is missed', () => {
-    const engine = raftStatus(leader.router.defaultKeyspace.status().engine);
+    const engine = raftStatus(statusOf(leader.router.defaultKeyspace).engine);
     return engine.progress.some(({ peer, recentlyActive }) => peer === 'n4' && !recentlyActive);
   });
   await t.rejects(cluster.client(leader.id).removeMember(follower), {
@@ -218,11 +219,11 @@ t.test('a replica that was away follows a leader that it does not know', async (
   await retryUntil('n4 leads', async () => {
     const leader = await leaderOf(cluster);
     if (leader.id === 'n4') return true;
-    await leader.router.defaultKeyspace.transferLeader(replicaId('n4')).catch(() => undefined);
+    await transferLeader(leader.router.defaultKeyspace, replicaId('n4')).catch(() => undefined);
     return undefined;
   });
   const leader = cluster.node('n4').router.defaultKeyspace;
-  const { term } = raftStatus(leader.status().engine);
+  const { term } = raftStatus(statusOf(leader).engine);
 
   // Its topology, and its log, are of the time before n4: n1 and n2, which are no leaders, introduce n4.
   const n3 = await start(cluster, 'n3', ['n1', 'n2']);
@@ -230,6 +231,6 @@ t.test('a replica that was away follows a leader that it does not know', async (
   await retryUntil('n3 is ready', () => n3.router.readiness().every(({ ok }) => ok));
   await agreed(cluster, 'n1', 'n2', 'n3', 'n4');
   t.ok(leads(cluster.node('n4')), 'no leader had to step down');
-  t.equal(raftStatus(leader.status().engine).term, term, 'and there was no election');
+  t.equal(raftStatus(statusOf(leader).engine).term, term, 'and there was no election');
   t.matchStrict(await new Caller().put(n3.router.defaultKeyspace, 'k', 'v'), { ok: true }, 'n3 reaches it as well');
 });

@@ -68,7 +68,7 @@ const REQUESTS = [
 t.test('SENTINEL has the replies, fields and errors of redis-sentinel, in RESP2 and RESP3', async (t) => {
   const theirs = await startRedisSentinel(t);
   const link = { peer: replicaId('n2'), connected: true } as PeerLinkStatus;
-  const router = { ...createFakeRouter({ keyspaces: ['mymaster'] }), links: () => [link] };
+  const router = Object.assign(createFakeRouter({ keyspaces: ['mymaster'] }), { links: () => [link] });
   const server = await createRespServer(router, { host: '127.0.0.1', port: 0 });
   t.teardown(() => server.close());
   const ours = await RawClient.open(server.address.port);

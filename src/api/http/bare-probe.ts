@@ -11,7 +11,7 @@ const FIRST_BYTES_MS = 2000;
 const REQUEST_LINE = /^(GET|HEAD) \/(livez|readyz)(?:\?(\S{0,200}))? HTTP\/1\.[01]\r\n/;
 
 export interface ProbedChecks {
-  readonly departure?: { onProbe(): void };
+  readonly departure: { onProbe(): void };
   liveness(): readonly Check[];
   readiness(keyspaces?: readonly string[]): readonly Check[];
 }
@@ -33,7 +33,7 @@ export function peekRequest(socket: Socket, then: (request: string) => void): vo
 export function bareProbeResponse(request: string, checks: ProbedChecks): string | null {
   const [, method = '', endpoint, query] = REQUEST_LINE.exec(request) ?? [];
   if (endpoint === undefined) return null;
-  if (endpoint === 'readyz') checks.departure?.onProbe();
+  if (endpoint === 'readyz') checks.departure.onProbe();
   const parameters = new URLSearchParams(query);
   const excluded = parameters.get('exclude')?.split(',') ?? [];
   const all = endpoint === 'livez' ? checks.liveness() : checks.readiness(parameters.get('keyspace')?.split(','));

@@ -88,7 +88,7 @@ async function build(context: ServerContext, bodyBytesMax: number): Promise<Appl
   app.removeAllContentTypeParsers();
   app.addContentTypeParser('*', (request, payload, done) => {
     const onBody: typeof done = (error, body?: Buffer) => {
-      if ((body?.length ?? 0) >= LIMITS.largeValueBytes) context.router.onLargeData?.();
+      if ((body?.length ?? 0) >= LIMITS.largeValueBytes) context.router.onLargeData();
       done(error, body);
     };
     readBody(context.buffers, request, payload, onBody);

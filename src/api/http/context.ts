@@ -1,4 +1,4 @@
-import { AccessControl } from '../../access/access-control.js';
+import type { AccessControl } from '../../access/access-control.js';
 import { systemClock } from '../../base/clock.js';
 import type { KvorumError } from '../../base/errors/error.js';
 import type { Quota } from '../../access/quota.js';
@@ -63,9 +63,9 @@ export function createContext(
   bufferBytesMax?: number,
   { sampleSources, ui = true }: PageOptions = {},
 ): ServerContext {
-  const access = router.access ?? new AccessControl({ anonymous: null, first: null });
+  const { access } = router;
   const pause = new RequestPause();
-  router.clientOrders?.attach(pause);
+  router.clientOrders.attach(pause);
   return {
     router,
     logger,

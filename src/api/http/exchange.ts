@@ -44,7 +44,7 @@ export class Exchange {
   readonly #reply: FastifyReply;
   readonly #startMs = performance.now();
   #holdsHeap = false;
-  /** The client's session. Null before `openSession`, and on a replica that issues no session tokens. */
+  /** The client's session. Null before `openSession`. */
   session: SessionScope | null = null;
   /** Replaces the problem document with another JSON format for errors, as `/kvs` needs. */
   errorDocument: ((shown: KvorumError) => string) | null = null;
@@ -137,8 +137,7 @@ export class Exchange {
 
   /** Starts the session whose token the response will carry. Throws session_token_invalid. */
   openSession(given: string | null): void {
-    const { sessions } = this.router;
-    if (sessions !== undefined) this.session = new SessionScope(sessions, given);
+    this.session = new SessionScope(this.router.sessions, given);
   }
 
   /** Extends the socket's idle timeout for a slow request. */
@@ -311,7 +310,7 @@ export class Exchange {
     const { dropped } = session;
     if (dropped.length === 0) return;
     head.push('x-kvorum-session-dropped', dropped.join(', '));
-    this.router.countSessionDropped?.();
+    this.router.countSessionDropped();
   }
 
   /**
@@ -421,7 +420,7 @@ export class Exchange {
     if (status !== 304) head.push('content-length', length);
     const unread = isArriving(this.request.raw);
     // A load balancer chooses another replica only for a new connection.
-    const isLeaving = this.#context.draining || this.router.departure?.includes(this.router.self) === true;
+    const isLeaving = this.#context.draining || this.router.departure.includes(this.router.self);
     if (isLeaving || unread) head.push('connection', 'close');
     // A response with an ETag is not compressed, since the tag names its bytes; nor is a refusal, which should leave at
     // once.

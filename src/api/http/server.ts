@@ -298,7 +298,7 @@ class RunningServer implements HttpServer {
     this.#peers = new PeerRequestServer(context.router, (request, response) =>
       application.app.routing(request, response),
     );
-    context.router.departure?.onDismissal(() => this.#dismiss());
+    context.router.departure.onDismissal(() => this.#dismiss());
     const bound = server.address() as AddressInfo;
     this.address = { host: bound.address, port: bound.port };
   }
@@ -355,7 +355,7 @@ class RunningServer implements HttpServer {
 function createSecureServer(
   credentials: Credentials,
   options: ServerOptions,
-  router: Pick<Router, 'countRefused' | 'liveness' | 'quota' | 'readiness'>,
+  router: Pick<Router, 'countRefused' | 'departure' | 'liveness' | 'quota' | 'readiness'>,
 ): Sockets {
   // Half-open connections are allowed, as on the plaintext server.
   const server = createHttpsServer({ ...options, ...serverOptions(credentials), allowHalfOpen: true });

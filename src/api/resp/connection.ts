@@ -289,7 +289,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
       this.destroy();
       return;
     }
-    if (this.#query.length >= LIMITS.largeValueBytes) this.server.router.onLargeData?.();
+    if (this.#query.length >= LIMITS.largeValueBytes) this.server.router.onLargeData();
     this.#query.append(chunk, this.replies.slots.size > 0);
     if (this.server.quota !== null) this.#countBytes(chunk.length);
     this.lastActiveMs = this.server.clock.monotonicMs();
@@ -527,7 +527,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
 
   #onHeavyRead(command: AnyReadCommand, elapsedMs: number): void {
     if (command.work !== undefined) this.#data.throttle.heavy.onRead(command.work, elapsedMs);
-    this.server.router.share?.charge(this.#data.reads.kindOf(command), elapsedMs);
+    this.server.router.share.charge(this.#data.reads.kindOf(command), elapsedMs);
   }
 
   onError(token: number, error: KvorumError): void {

@@ -95,7 +95,7 @@ export class Dispatcher {
       this.#abort();
       connection.replies.refuse(command, wrongArity(command.name), nowMs, true);
     } else {
-      const isRemoved = server.router.departure?.stage === 'removed' && !subscribesToSentinel(command, request);
+      const isRemoved = server.router.departure.stage === 'removed' && !subscribesToSentinel(command, request);
       if (isRemoved && SUBSCRIBING.has(command.name)) {
         connection.dismiss();
         return false;

@@ -10,7 +10,7 @@ import { countsUses } from '../../kv/eviction/no-touch.js';
 
 /** The server state that key lookups update. */
 export interface LookupHost {
-  readonly router: { keepAlive?(): void };
+  readonly router: { keepAlive(): void };
   readonly stats: ServerStats;
   /** Called when a read does not find its key. */
   onMiss(key: KeyString, database: number): void;
@@ -20,7 +20,7 @@ export interface LookupHost {
  * A reader that forwards lookups and records them: keyspace_hits and keyspace_misses, idle times, and `keymiss` events.
  */
 export class Lookups implements KvReader {
-  readonly onProgress = (): void => this.#host.router.keepAlive?.();
+  readonly onProgress = (): void => this.#host.router.keepAlive();
   readonly #host: LookupHost;
   #reader: KvReader | null = null;
   #lookup: CommandMetadata['lookup'];

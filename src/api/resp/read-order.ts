@@ -70,7 +70,7 @@ export class ReadOrder {
   /** The slot of the last started write, which pins all reads before it; null before the first write. */
   lastWrite: number | null = null;
   readonly #connection: ReadingConnection;
-  readonly #share: FairShare | undefined;
+  readonly #share: FairShare;
   readonly #start: StartRead;
   readonly #floor = new ReadFloor();
   /** The reads that have come back and are not served yet, by slot. */
@@ -88,7 +88,7 @@ export class ReadOrder {
   /** True while a read must be repeated, and waits for the commands in flight to come back. */
   #isRepeatDue = false;
 
-  constructor(connection: ReadingConnection, share: FairShare | undefined, start: StartRead) {
+  constructor(connection: ReadingConnection, share: FairShare, start: StartRead) {
     this.#connection = connection;
     this.#share = share;
     this.#start = start;
@@ -111,9 +111,7 @@ export class ReadOrder {
 
   /** True if no write should pin this read, because it is likely to be postponed. */
   mayBePostponed(command: AnyReadCommand): boolean {
-    return (
-      command.group === 'scripting' || (isHeavyRead(command) && this.#share?.suspects(this.kindOf(command)) === true)
-    );
+    return command.group === 'scripting' || (isHeavyRead(command) && this.#share.suspects(this.kindOf(command)));
   }
 
   /** Notes the selected keyspace, before another one replaces it. */
@@ -179,7 +177,7 @@ export class ReadOrder {
 
   /** A pinned read cannot be postponed, so a heavy one is refused once the replica's time for reads is overrun. */
   #servePinned(slot: number, reader: KvReader): void {
-    if (this.#share?.isOverrun === true && isHeavyRead(this.#commandOf(slot)))
+    if (this.#share.isOverrun && isHeavyRead(this.#commandOf(slot)))
       this.#connection.fail(slot, new KvorumError('busy', 'The command has waited too long behind heavy ones'));
     else this.#connection.serve(slot, reader);
   }
@@ -187,7 +185,7 @@ export class ReadOrder {
   /** Returns false, and postpones the reads, if this one is heavy and the replica's time for such reads is used up. */
   #admitOrPostpone(slot: number, reply: Reply | undefined): boolean {
     const command = this.#commandOf(slot);
-    if (this.#share === undefined || reply !== undefined || !isHeavyRead(command)) return true;
+    if (reply !== undefined || !isHeavyRead(command)) return true;
     const kind = this.kindOf(command);
     if (this.#share.admits(kind, slot === this.#postponedSlot)) return true;
     this.#postponedSlot = slot;

@@ -31,7 +31,7 @@ export function redirection(
     if (partitions !== undefined || !keyspace.can.order) server.yieldedSlots.onServed(group);
     return null;
   }
-  if (server.yieldedSlots.stillServes(group) && server.router.departure?.isFenced !== true) return null;
+  if (server.yieldedSlots.stillServes(group) && !server.router.departure.isFenced) return null;
   if (server.isCluster && isRead && readOnly && ownShard(server, keyspace)?.master === master) return null;
   const address = redisAddress(server.router, master);
   return address && new Refusal(`MOVED ${hashSlot(first)} ${address.host}:${address.port}`, 'moved');

@@ -114,7 +114,7 @@ export class ReplyQueue {
   constructor(owner: Owner, query: QueryBuffer, wordError?: (message: string) => string) {
     this.#owner = owner;
     this.#query = query;
-    const keepAlive = (): void => owner.server.router.keepAlive?.();
+    const keepAlive = (): void => owner.server.router.keepAlive();
     this.out = new ReplyWriter(keepAlive, wordError);
     this.#scratch = new ReplyWriter(keepAlive, wordError);
     this.#pauseBytes = owner.server.limits.outputPauseBytes;

@@ -64,7 +64,7 @@ export class JedisPools {
   /** The replica to which all sentinels send the pools that no healthy replica has: one of the lost peer's region, if possible. */
   heirOf(keyspace: Keyspace, lost: ReplicaId, isSelfFit: boolean): ReplicaId | undefined {
     const router = this.#router;
-    const serving = router.health?.peersServing(keyspace.name) ?? [];
+    const serving = router.health.peersServing(keyspace.name) ?? [];
     // The peers' answers may be missing, or stem from the elections that the loss has caused.
     const isFit = (id: ReplicaId): boolean =>
       id === router.self ? isSelfFit : serving.length === 0 || serving.includes(id);

@@ -360,7 +360,7 @@ export class SentinelMonitor {
 
   #isElecting(master: Master | undefined): boolean {
     // A removed replica learns of no further election.
-    if (this.#host.router.departure?.stage === 'removed') return false;
+    if (this.#host.router.departure.stage === 'removed') return false;
     const sinceMs = master?.downSinceMs ?? null;
     return sinceMs !== null && this.#options.clock.monotonicMs() - sinceMs < this.downAfterMs;
   }
@@ -390,7 +390,7 @@ export class SentinelMonitor {
     }
     if (before.hasDisconnected || this.#isElecting(before)) return before;
     const detail = `No leader for ${this.downAfterMs} ms: the clients are to ask the sentinels again`;
-    if (this.#host.router.departure?.stage !== 'removed')
+    if (this.#host.router.departure.stage !== 'removed')
       this.#host.warn('clients_disconnected', { keyspace: keyspace.name, detail });
     for (const client of this.#clientsOf(keyspace)) client.kill();
     return { ...before, hasDisconnected: true };
@@ -433,7 +433,7 @@ export class SentinelMonitor {
    */
   #currentMaster(keyspace: Keyspace): Instance | null {
     const { router } = this.#host;
-    if (router.departure?.stage === 'removed') return null;
+    if (router.departure.stage === 'removed') return null;
     if (this.#namesItself(keyspace) && !isLeaving(router, router.self)) {
       const standIn = this.#standIns.choose(keyspace, this.#options.clock.monotonicMs());
       // A replica that has not been named yet waits for the answers of its peers.

@@ -57,7 +57,6 @@ export class StandIns {
   choose({ name }: Keyspace, nowMs: number): ReplicaId | null | undefined {
     const router = this.#router;
     const { health } = router;
-    if (health === undefined) return null;
     const serves = health.serves(name);
     const standing = this.#standings.get(name) ?? { serves, sinceMs: nowMs, isAble: serves, standIn: null };
     this.#standings.set(name, standing);
@@ -123,7 +122,7 @@ export class LostPeers {
       if (keyspace === undefined || isUp(router, loss.peer) || (loss.isAnnounced && !hasMajority)) return false;
       const firstMs = hasMajority ? SWITCH_DELAY_MS.election : this.#downAfterMs;
       if (nowMs - loss.atMs < (loss.isAnnounced ? 2 * this.#downAfterMs : firstMs)) return true;
-      if ((!hasMajority && router.health?.serves(keyspace.name) === false) || !loss.announce(keyspace)) return true;
+      if ((!hasMajority && !router.health.serves(keyspace.name)) || !loss.announce(keyspace)) return true;
       const isRepeated = !loss.isAnnounced && !keyspace.can.order;
       loss.isAnnounced = true;
       return isRepeated;

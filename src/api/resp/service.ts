@@ -1,5 +1,5 @@
 import { randomInt } from 'node:crypto';
-import { AccessControl } from '../../access/access-control.js';
+import type { AccessControl } from '../../access/access-control.js';
 import type { Quota } from '../../access/quota.js';
 import { assert } from '../../base/assert.js';
 import { systemClock, type Clock } from '../../base/clock.js';
@@ -9,7 +9,7 @@ import { systemScheduler, type Scheduler } from '../../base/scheduler.js';
 import { Semaphore } from '../../base/semaphore.js';
 import { Shares } from '../../base/shares.js';
 import { limitRepeats } from '../../observe/rate-limit.js';
-import { ClientOrders, type ClientOrder, type ClientPort } from '../../replica/client-orders.js';
+import type { ClientOrder, ClientOrders, ClientPort } from '../../replica/client-orders.js';
 import { PARKED_MS_MAX } from '../../replica/groups/common/parked.js';
 import type { KeyString } from '../../kv/types.js';
 import type { Keyspace, Router } from '../../replica/router.js';
@@ -75,10 +75,9 @@ export class RespService implements ConnectionHost, ClientPort {
   readonly loginBuffers: BufferPool;
   readonly commandHeap: BufferPool;
   readonly argumentHeap: ArgumentHeap;
-  readonly keepAlive = (): void => this.router.keepAlive?.();
+  readonly keepAlive = (): void => this.router.keepAlive();
   readonly subscriptionBudget: SubscriptionBudget;
   readonly transactionMemory: Shares;
-  readonly #databases: readonly Keyspace[];
   readonly stats: ServerStats = {
     connectionsAccepted: 0,
     connectionsRejected: 0,
@@ -128,7 +127,7 @@ export class RespService implements ConnectionHost, ClientPort {
   readonly #stopWatching: () => void;
   readonly #stopObeying: () => void;
   readonly #stopListening: (() => void) | undefined;
-  readonly #stopDismissing: (() => void) | undefined;
+  readonly #stopDismissing: () => void;
   /** The traffic of connections that have been closed. */
   #receivedBytes = 0;
   #sentBytes = 0;
@@ -147,7 +146,7 @@ export class RespService implements ConnectionHost, ClientPort {
     this.#nextClientId = options.firstClientId ?? randomInt(FIRST_CLIENT_ID.min, FIRST_CLIENT_ID.max);
     this.#logger = options.logger ?? silentLogger;
     this.#warnings = limitRepeats(this.#logger, { intervalMs: WARNING_MS, clock });
-    this.access = router.access ?? new AccessControl({ anonymous: null, first: null });
+    this.access = router.access;
     const { leaderWaitMs: downAfterMs = PARKED_MS_MAX } = options;
     this.sentinel = new SentinelMonitor(this, { clock, scheduler, downAfterMs });
     this.yieldedSlots = new YieldedSlots(clock);
@@ -155,8 +154,7 @@ export class RespService implements ConnectionHost, ClientPort {
     this.flushAudit = new FlushAudit(this.#logger, clock, scheduler);
     this.failedLogin = failedLogins(this.#logger, 'redis');
     this.#stopWatching = this.access.watch(() => this.#onRightsChanged());
-    this.orders =
-      router.clientOrders ?? new ClientOrders({ self: router.self, clock, scheduler, timeoutMs: downAfterMs });
+    this.orders = router.clientOrders;
     this.#stopObeying = this.orders.attach(this);
     const { blockedCalls: calls, orders } = this;
     orders.waiters = this.peerWaiters = new PeerWaiters({
@@ -175,14 +173,12 @@ export class RespService implements ConnectionHost, ClientPort {
     this.argumentHeap = new ArgumentHeap(this.limits.argumentHeapBytes);
     this.subscriptionBudget = new SubscriptionBudget(this.limits);
     this.transactionMemory = new Shares(this.limits.transactionBytes);
-    const { defaultKeyspace } = router;
-    this.#databases = [defaultKeyspace, ...router.keyspaces.filter((keyspace) => keyspace !== defaultKeyspace)];
     this.host = options.host;
     this.port = options.port;
     this.lastingSettings = new LastingSettings(this, options.settings ?? new Map());
-    if (router.scriptReplica !== undefined) router.scriptReplica.serverCommand = new ScriptConnection(this).run;
-    this.#stopListening = defaultKeyspace.lineage?.listen(() => this.#onMetadataChanged());
-    this.#stopDismissing = router.departure?.onDismissal(
+    router.scriptReplica.serverCommand = new ScriptConnection(this).run;
+    this.#stopListening = router.defaultKeyspace.lineage?.listen(() => this.#onMetadataChanged());
+    this.#stopDismissing = router.departure.onDismissal(
       () => this.#dismissClients(),
       () => [...this.#connections].some(({ hasInputEnded }) => hasInputEnded),
     );
@@ -190,7 +186,7 @@ export class RespService implements ConnectionHost, ClientPort {
 
   #dismissClients(): void {
     for (const connection of this.#connections) {
-      if (this.router.departure?.isFenced === true) connection.dismiss();
+      if (this.router.departure.isFenced) connection.dismiss();
       else connection.release();
     }
   }
@@ -229,11 +225,11 @@ export class RespService implements ConnectionHost, ClientPort {
   }
 
   get databases(): readonly (Keyspace | undefined)[] {
-    return this.router.databases ?? this.#databases;
+    return this.router.databases;
   }
 
   database(number: number): Keyspace | KvorumError | undefined {
-    return this.router.database?.(number) ?? this.databases[number];
+    return this.router.database(number);
   }
 
   /**
@@ -377,7 +373,7 @@ export class RespService implements ConnectionHost, ClientPort {
     this.#stopWatching();
     this.#stopObeying();
     this.#stopListening?.();
-    this.#stopDismissing?.();
+    this.#stopDismissing();
     this.lastingSettings.stop();
     this.notifications.stop();
     this.sentinel.stop();

@@ -37,12 +37,12 @@ export function isUp(router: Router, id: ReplicaId): boolean {
 }
 
 export function isLeaving({ departure }: Router, id: ReplicaId): boolean {
-  return departure?.includes(id) === true;
+  return departure.includes(id);
 }
 
 /** True if the replica's disk is much slower than those of most others. */
 export function isSlow({ health }: Router, id: ReplicaId): boolean {
-  return health?.slow.includes(id) === true;
+  return health.slow.includes(id);
 }
 
 /** True if clients may be sent to the replica. */
@@ -55,7 +55,7 @@ export function isOffered(router: Router, id: ReplicaId): boolean {
  * goes on naming it: the two would redirect a client in a circle.
  */
 function withoutYielding(router: Router, holders: readonly ReplicaId[]): readonly ReplicaId[] {
-  const [departing, slow] = [router.departure?.departing ?? [], router.health?.slow ?? []];
+  const [departing, slow] = [router.departure.departing, router.health.slow];
   if (departing.length + slow.length === 0) return holders;
   const allKnow = (capability: Capability): boolean =>
     !router.links().some(({ connected, version }) => connected && versionLacks(version, capability));

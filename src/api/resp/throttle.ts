@@ -97,7 +97,7 @@ export class Throttle {
     }
     if (slot !== this.#readersLaneSlot) return;
     this.#readersLaneSlot = null;
-    this.#connection.server.router.share?.leaveAsReader();
+    this.#connection.server.router.share.leaveAsReader();
   }
 
   /** A write beyond the window waits. A refusal would be wrong, because the pending writes may only replace values. */
@@ -114,14 +114,14 @@ export class Throttle {
     const slots = this.#executedSlots;
     if (replies.pendingWrites === 0) slots.length = 0;
     while ((slots[0] ?? Infinity) < replies.slots.head) slots.shift();
-    return server.router.share?.admitsPipelined(slots.length, nowMs) === false;
+    return !server.router.share.admitsPipelined(slots.length, nowMs);
   }
 
   #entersWriteLane(slot: number, isCostUnknown: boolean): boolean {
     const { keyspace, request, server, transaction } = this.#connection;
     const { share } = server.router;
     const count = transaction?.argumentCount ?? request.count;
-    if (share === undefined || (count < BULK_ARGUMENTS && !share.executesHeavy)) return true;
+    if (count < BULK_ARGUMENTS && !share.executesHeavy) return true;
     const hold = share.enterLane(keyspace, count, isCostUnknown, this.#resume);
     this.isHeld = hold === false;
     if (typeof hold !== 'boolean') (this.laneHolds ??= new Map()).set(slot, hold);
@@ -131,7 +131,7 @@ export class Throttle {
   #entersReadersLane(slot: number): boolean {
     const { keyspace, principal, replies, server } = this.#connection;
     const { share } = server.router;
-    if (share === undefined || !principal.onlyReads(keyspace.name)) return true;
+    if (!principal.onlyReads(keyspace.name)) return true;
     // An earlier transaction of this connection may occupy the lane.
     if (replies.pendingWrites > 0) return false;
     this.isHeld = !share.enterAsReader(this.#resume);

@@ -528,11 +528,6 @@ export class Replica implements ReplicaView {
     this.#idleTicks.onIdle = listener;
   }
 
-  /** @deprecated The released name of `admission`. */
-  get gate(): ClusterAdmission {
-    return this.admission;
-  }
-
   get time(): MemberFactory['time'] {
     return this.#factory.time;
   }

@@ -6,6 +6,7 @@ import { silentLogger } from '../../../src/base/logger.js';
 import { loadTopology } from '../../../src/config/load.js';
 import type { Topology } from '../../../src/config/topology.js';
 import { startNode, type ReplicaNode } from '../../../src/host/node.js';
+import { changeMembership, membershipsOf, statusOf } from '../../../src/replica/routing/keyspace-admin.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { CALM, campaign } from '../../fixtures/calm.js';
 import { exactly } from '../../fixtures/patterns.js';
@@ -165,18 +166,18 @@ t.test('a replica that joins is let in where it was added, and its disk is known
     region: null,
   };
   const { defaultKeyspace } = leader.router;
-  await defaultKeyspace.changeMembership({ op: 'add', member });
-  await until('it has everything', () => n4.router.defaultKeyspace.status().keys === 1);
+  await changeMembership(defaultKeyspace, { op: 'add', member });
+  await until('it has everything', () => statusOf(n4.router.defaultKeyspace).keys === 1);
   await n4.close();
   rmSync(join(dataDir, 'n4'), { recursive: true });
   n4 = await host.start(four, 'n4');
   await until(
     'it has everything again: nothing but its log was lost',
-    () => n4.router.defaultKeyspace.status().keys === 1,
+    () => statusOf(n4.router.defaultKeyspace).keys === 1,
   );
-  await defaultKeyspace.changeMembership({ op: 'promote', replica: member.id, untilCaughtUp: true });
+  await changeMembership(defaultKeyspace, { op: 'promote', replica: member.id, untilCaughtUp: true });
   const folderOf = (id: ReplicaId): string | null | undefined =>
-    defaultKeyspace.memberships().committed.membership.members.find((info) => info.id === id)?.folder;
+    membershipsOf(defaultKeyspace).committed.membership.members.find((info) => info.id === id)?.folder;
   t.matchStrict(folderOf(member.id), /^[0-9a-f]{32}$/);
   await until('n4 is ready', () => n4.router.readiness().every(({ ok }) => ok));
 

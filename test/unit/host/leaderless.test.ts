@@ -6,6 +6,7 @@ import { silentLogger } from '../../../src/base/logger.js';
 import { loadTopology } from '../../../src/config/load.js';
 import type { Topology } from '../../../src/config/topology.js';
 import { startNode, type ReplicaNode } from '../../../src/host/node.js';
+import { membershipsOf } from '../../../src/replica/routing/keyspace-admin.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { CALM, untilReady } from '../../fixtures/calm.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
@@ -135,7 +136,9 @@ t.test(
     const late = await call(n3, 'PUT', '/keyspaces/likes/kv/late', { value: '1' });
     t.hasStrict(late, { status: 503, json: { code: 'not_member' } });
     const members = (): readonly string[] =>
-      n4.router.keyspaces[1]?.memberships().latest.membership.voters.map(String).sort() ?? [];
+      membershipsOf(assertDefined(n4.router.keyspaces[1], 'it has a second keyspace'))
+        .latest.membership.voters.map(String)
+        .sort();
     await until('n4 knows', () => members().join() === 'n1,n2,n4');
   },
 );

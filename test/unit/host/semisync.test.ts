@@ -5,8 +5,9 @@ import { replicaId } from '../../../src/base/brand.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { loadTopology } from '../../../src/config/load.js';
 import type { Topology } from '../../../src/config/topology.js';
-import type { EmbeddedKeyspace } from '../../../src/host/embedded-router.js';
+import type { Keyspace } from '../../../src/replica/router.js';
 import { startNode, type ReplicaNode } from '../../../src/host/node.js';
+import { adminOf, changeMembership, membershipsOf, statusOf } from '../../../src/replica/routing/keyspace-admin.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { CALM, untilReady } from '../../fixtures/calm.js';
 import { exactly } from '../../fixtures/patterns.js';
@@ -34,7 +35,7 @@ function start(topology: Topology, id: string): Promise<ReplicaNode> {
   return startNode({ topology, replica: replicaId(id), incarnation: 1, logger: silentLogger, clock: THREAD_CLOCK });
 }
 
-function feed({ router }: ReplicaNode): EmbeddedKeyspace {
+function feed({ router }: ReplicaNode): Keyspace {
   return assertDefined(router.keyspace('feed'), 'the topology has it');
 }
 
@@ -51,7 +52,7 @@ t.test(
     await untilReady(nodes);
     const [n1, n2, n3] = nodes as [ReplicaNode, ReplicaNode, ReplicaNode];
     t.hasStrict(feed(n1).leader(), { id: 'n2', isSelf: false });
-    await until('a follower', () => (feed(n2).status().engine as { available: number }).available === 2);
+    await until('a follower', () => (statusOf(feed(n2)).engine as { available: number }).available === 2);
     t.matchStrict(await put(feed(n2), 'k', '1'), { ok: true });
     const n4 = await start(topology, 'n4');
     t.teardown(() => n4.close());
@@ -64,21 +65,24 @@ t.test(
       redis: null,
       folder: null,
     };
-    await n1.router.defaultKeyspace.changeMembership({ op: 'add', member: info });
+    await changeMembership(n1.router.defaultKeyspace, { op: 'add', member: info });
     await untilReady([n4]);
     const feedCheck = n4.router.readiness().find(({ name }) => name === 'group feed/0');
     t.matchStrict(feedCheck, { ok: true, detail: /not a member of the group yet/ });
     t.hasStrict(await put(feed(n4), 'k', '2'), { ok: false, code: 'not_member' });
     t.hasStrict(await get(feed(n4), 'k', 'follower'), { ok: false, code: 'not_member' });
-    await t.rejects(assertDefined(feed(n4).semisync, 'it has a write quorum').promote(true), {
+    await t.rejects(assertDefined(adminOf(feed(n4)).semisync, 'it has a write quorum').promote(true), {
       code: exactly('not_member'),
     });
-    await n1.router.defaultKeyspace.changeMembership({ op: 'promote', replica: replicaId('n4'), untilCaughtUp: true });
+    await changeMembership(n1.router.defaultKeyspace, { op: 'promote', replica: replicaId('n4'), untilCaughtUp: true });
     const members = (...ids: string[]): Promise<true> =>
-      until(`members ${ids.join(' ')}`, () => feed(n2).memberships().committed.membership.voters.join() === ids.join());
+      until(
+        `members ${ids.join(' ')}`,
+        () => membershipsOf(feed(n2)).committed.membership.voters.join() === ids.join(),
+      );
     await members('n1', 'n2', 'n3', 'n4');
     t.hasStrict(await get(feed(n4), 'k', 'follower'), { ok: true, value: '1' });
-    await n1.router.defaultKeyspace.changeMembership({ op: 'remove', replica: replicaId('n3') });
+    await changeMembership(n1.router.defaultKeyspace, { op: 'remove', replica: replicaId('n3') });
     await until('that n3 knows', () => n3.replica.raftMembers[0]?.membershipStatus === 'removed');
     await until('that it takes nothing', () => n3.replica.semisyncMembers[0]?.membershipStatus === 'removed');
     t.hasStrict(await get(feed(n3), 'k', 'follower'), { ok: false, code: 'not_member' });
@@ -96,16 +100,16 @@ t.test('a removed replica is disconnected also when a leader-follower group is t
   t.teardown(() => Promise.all(nodes.map((node) => node.close())));
   await untilReady(nodes);
   const [n1, n2, n3] = nodes as [ReplicaNode, ReplicaNode, ReplicaNode];
-  await until('followers', () => (feed(n2).status().engine as { available: number }).available === 2);
+  await until('followers', () => (statusOf(feed(n2)).engine as { available: number }).available === 2);
   t.matchStrict(await put(feed(n2), 'k', '1'), { ok: true });
-  await n1.router.defaultKeyspace.changeMembership({ op: 'remove', replica: replicaId('n3') });
+  await changeMembership(n1.router.defaultKeyspace, { op: 'remove', replica: replicaId('n3') });
   const hasRemoved = ({ replica }: ReplicaNode): boolean =>
     [...replica.members.values()].every(
       (member) => member.engine !== 'raft' || member.memberships.committed.membership.removed.length === 1,
     );
   await until('the removal from all raft groups', () => [n1, n2].every(hasRemoved));
   t.matchStrict(await put(feed(n2), 'k', '2'), { ok: true }, 'the write quorum needs n3, so it stays in this group');
-  await assertDefined(feed(n2).semisync, 'it has a write quorum').setWriteQuorum(1);
+  await assertDefined(adminOf(feed(n2)).semisync, 'it has a write quorum').setWriteQuorum(1);
   await until('the refusal of n3', () => n3.replica.semisyncMembers[0]?.membershipStatus === 'removed');
   t.hasStrict(await get(feed(n3), 'k', 'follower'), { ok: false, code: 'not_member' });
   t.matchStrict(await put(feed(n2), 'k', '3'), { ok: true });
@@ -118,7 +122,7 @@ t.test('a scrape has the write quorum, the followers and the discarded writes; a
   await untilReady(nodes);
   const [n1, n2] = nodes as [ReplicaNode, ReplicaNode];
   await until('followers', () => {
-    const { engine } = n1.router.defaultKeyspace.status();
+    const { engine } = statusOf(n1.router.defaultKeyspace);
     return engine.engine === 'semisync' && engine.available === 2;
   });
   t.matchStrict(await put(n1.router.defaultKeyspace, 'k', '1'), { ok: true });

@@ -101,8 +101,8 @@ function mostAdvanced(router: Router, keyspace: Keyspace): ReplicaId {
   const followers = semisyncView(keyspace)?.engine.followers ?? [];
   if (keyspace.leader()?.isSelf !== true) throw notLeader(router, keyspace);
   // A follower that is being removed refuses the promotion.
-  const online = followers.filter(({ peer, state }) => state === 'online' && router.departure?.includes(peer) !== true);
-  const fast = online.filter(({ peer }) => router.health?.slow.includes(peer) !== true);
+  const online = followers.filter(({ peer, state }) => state === 'online' && !router.departure.includes(peer));
+  const fast = online.filter(({ peer }) => !router.health.slow.includes(peer));
   const [best] = (fast.length > 0 ? fast : online).toSorted((one, other) => other.durableIndex - one.durableIndex);
   if (best !== undefined) return best.peer;
   throw new KvorumError('transfer_failed', 'No follower keeps up with the leader: name the target to have it tried');

@@ -79,7 +79,7 @@ export function takeSample(router: Router, { journal, requests }: SampleSources,
   };
 }
 
-function withStates(members: readonly MemberSample[], { unsoundCopies = [] }: Router): readonly MemberSample[] {
+function withStates(members: readonly MemberSample[], { unsoundCopies }: Router): readonly MemberSample[] {
   const states = new Map(unsoundCopies.map(({ keyspace, partition, state }) => [`${keyspace}/${partition}`, state]));
   return members.map((member) => {
     const state = states.get(`${member.keyspace}/${member.partition}`);

@@ -33,7 +33,7 @@ export class HostAllowlist {
    */
   refusalOf({ headers: { host = '' }, socket }: IncomingMessage): KvorumError | null {
     if (host === this.#lastAccepted || host === '') return null;
-    if (this.#router.access?.isOpen === false || 'encrypted' in socket) return null;
+    if (!this.#router.access.isOpen || 'encrypted' in socket) return null;
     if (this.#isOwn(nameIn(host))) {
       this.#lastAccepted = host;
       return null;

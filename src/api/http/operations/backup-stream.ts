@@ -60,7 +60,7 @@ export function streamBackup(
 ): void {
   const head = headOf(exchange.router, place, copy, earlier);
   void streamFrames(exchange, framesOf(head, copy, withMoving), isQueued)
-    .then((isWhole) => (isWhole ? exchange.router.onBackupSent?.(head.taken_at_ms) : undefined))
+    .then((isWhole) => (isWhole ? exchange.router.onBackupSent(head.taken_at_ms) : undefined))
     .finally(() => copy.close());
 }
 

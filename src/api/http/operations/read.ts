@@ -135,7 +135,7 @@ export function readByCall(
       observeReading(exchange, keyspace, reader, keys);
       use(remoteReply === undefined ? run(reader) : remoteReply, reader.revision);
     };
-    if (share === undefined || remoteReply !== undefined) answer();
+    if (remoteReply !== undefined) answer();
     else if (share.admits(kind, attempts > 1)) share.run(kind, answer);
     else share.wait(kind, () => exchange.run(start));
   });

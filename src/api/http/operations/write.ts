@@ -58,8 +58,8 @@ export function submitCommand(
   exchange.isRepeatable = command.session !== undefined;
   if (forwardedToLeader(exchange, keyspace, 'write')) return;
   const responder = new WriteResponder(exchange, keyspace, withUser(exchange, command), options, answer);
-  const share = exchange.principal.onlyReads(keyspace.name) ? exchange.router.share : undefined;
-  if (share !== undefined) submitInLane(share, responder, (waiter) => keyspace.submit(command, waiter, 0, options));
+  if (exchange.principal.onlyReads(keyspace.name))
+    submitInLane(exchange.router.share, responder, (waiter) => keyspace.submit(command, waiter, 0, options));
   else if (command.calls === undefined) responder.submit();
   else responder.submitCalls(command.calls);
 }
@@ -168,7 +168,7 @@ class WriteResponder implements WriteWaiter {
     const count = calls.list.reduce((sum, { args }) => sum + args.length, 0);
     const waiting = new Waiting();
     const attempt = (): boolean => {
-      const hold = exchange.router.share?.enterLane(this.#keyspace, count, !isLight(calls), waiting.retry) ?? true;
+      const hold = exchange.router.share.enterLane(this.#keyspace, count, !isLight(calls), waiting.retry);
       if (hold === false) return false;
       if (hold !== true) this.#hold = hold;
       try {

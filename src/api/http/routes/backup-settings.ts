@@ -23,7 +23,7 @@ function records(name: string): Field<unknown> {
 function restoreUsers(exchange: Exchange, users: unknown, tokens: unknown): void {
   const { router } = exchange;
   const control = usersOf(router);
-  const isOpen = router.access?.isOpen !== false;
+  const { isOpen } = router.access;
   if (!isOpen && control.known.users.length === 0) {
     throw new KvorumError('starting', 'The user of the topology is still being created');
   }

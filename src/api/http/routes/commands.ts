@@ -159,7 +159,7 @@ function checkLevel({ router }: Exchange, list: readonly ParsedCall[]): void {
 }
 
 function keepAliveOf({ router }: Exchange): () => void {
-  return () => router.keepAlive?.();
+  return () => router.keepAlive();
 }
 
 function runRead(exchange: Exchange, keyspace: Keyspace, { args, keys, name, spec }: ParsedCall): void {

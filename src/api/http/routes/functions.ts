@@ -71,7 +71,7 @@ function load(exchange: Exchange, sources: readonly Uint8Array[], removed: Reado
       checkRole(exchange, 'write');
       return { libraries, names: added.map(({ name }) => name) };
     },
-    () => router.keepAlive?.(),
+    () => router.keepAlive(),
   );
   exchange.jsonLater(changed.then(({ names }) => ({ names })));
 }

@@ -104,7 +104,7 @@ export const HEALTH_ROUTES: readonly RouteSpec[] = [
     needs: 'nothing',
     summary: 'Whether the replica takes reads and writes; ?verbose lists the checks, ?exclude=writes leaves one out',
     handle: (exchange, asked) => {
-      exchange.router.departure?.onProbe();
+      exchange.router.departure.onProbe();
       probe(exchange, 'readyz', exchange.router.readiness(asked.keyspaces?.split(',')), asked);
     },
   }),

@@ -179,7 +179,7 @@ function create(exchange: Exchange, name: string, options: Readonly<Record<strin
 /** Answers with the keyspace of a database number. Creating an unwritten database takes the rights of its first write. */
 function openDatabase(exchange: Exchange, number: number): void {
   const { principal, router } = exchange;
-  const keyspace = router.database?.(number) ?? (router.databases ?? router.keyspaces)[number];
+  const keyspace = router.database(number);
   if (keyspace === undefined)
     throw new KvorumError('unknown_keyspace', `No keyspace has the database number ${number}`);
   if (keyspace instanceof KvorumError) throw keyspace;

@@ -89,7 +89,7 @@ const CREATE_FIELDS = {
 
 function create(exchange: Exchange, { name, password, ...given }: ValuesOf<typeof CREATE_FIELDS>): void {
   const { access, system } = exchange.router;
-  const isFirst = access?.isOpen === true && system?.users.known.users.length === 0;
+  const isFirst = access.isOpen && system?.users.known.users.length === 0;
   const { localAddress, remoteAddress } = exchange.request.raw.socket;
   refuseFirstFrom(remoteAddress, localAddress, isFirst);
   const grant = grantOf(exchange, { ...given, role: given.role ?? (isFirst ? 'admin' : 'read') });

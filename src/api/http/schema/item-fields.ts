@@ -111,7 +111,7 @@ export const CONTEXT: Field<readonly Dot[] | null> = {
         `The keyspace ${keyspace.name} keeps no siblings: a context has no meaning there`,
       );
     }
-    return exchange.router.sessions?.decode(sent).get(keyspace.name)?.dots ?? [];
+    return exchange.router.sessions.decode(sent).get(keyspace.name)?.dots ?? [];
   },
 };
 

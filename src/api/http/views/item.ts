@@ -87,10 +87,10 @@ function siblingMembers(item: Item, context: string | null): string {
   return `,"siblings":[${values.join(',')}],"context":${JSON.stringify(context)}`;
 }
 
-/** Encodes the causal context of an item; null on a replica that issues no session tokens. */
-export function contextOf(item: Item, keyspace: string, tokens: SessionTokens | undefined): string | null {
+/** Encodes the causal context of an item. */
+function contextOf(item: Item, keyspace: string, tokens: SessionTokens): string {
   const dots = item.siblings?.map(({ dot }) => dot) ?? (item.dot === undefined ? [] : [item.dot]);
-  return tokens?.encode(new Map([[keyspace, { dots: latestDots(dots) }]])) ?? null;
+  return tokens.encode(new Map([[keyspace, { dots: latestDots(dots) }]]));
 }
 
 export function answerItem(

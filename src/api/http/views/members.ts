@@ -74,7 +74,7 @@ function memberIds(router: Router): ReplicaId[] {
 function memberDocument(router: Router, id: ReplicaId): Record<string, unknown> {
   const shown = new Set([...router.keyspaces.filter(isUnplaced), ...withLeader(router)]);
   // A replica may learn of its removal from a refused handshake, while its logs still list it.
-  const hasLeft = id === router.self && router.departure?.stage === 'removed';
+  const hasLeft = id === router.self && router.departure.stage === 'removed';
   const keyspaces = [...shown]
     .flatMap((keyspace) => memberIn(keyspace, id, router.self) ?? [])
     .map((there) => (hasLeft ? { ...there, role: 'removed' } : there));

@@ -24,7 +24,7 @@ export function statusDocument(router: Router): Record<string, unknown> {
     ready: allOk(checks),
     not_ready: checks.filter(({ ok }) => !ok).map(({ detail, name }) => ({ name, detail })),
     draining: router.draining,
-    warnings: router.warnings ?? [],
+    warnings: router.warnings,
     archives: archiveViews(router),
     time_ms: systemClock.wallMs(),
     cluster_time_ms: router.nowMs(),

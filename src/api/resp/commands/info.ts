@@ -277,7 +277,7 @@ function persistence({ server: { router } }: Client): Fields {
     0,
   );
   const bytes = Math.round(localStatuses(router.keyspaces).reduce((sum, { dataBytes = 0 }) => sum + dataBytes, 0));
-  const saves = router.skipsFsync !== true;
+  const saves = !router.skipsFsync;
   return [
     ['loading', 0],
     ['aof_enabled', 1],

@@ -36,16 +36,16 @@ async function idleTimeOf(client: Client, key: KeyString): Promise<Answer> {
   if (consistency instanceof Refusal) return (out) => out.error(consistency.message);
   const hash = useHashOf(key);
   const options = { ...client.sessionIn(keyspace)?.request().options, keys: [key], noTouch: true as const };
-  const [exists, elsewhere = Infinity] = await Promise.all([
+  const [exists, elsewhere] = await Promise.all([
     readOf(keyspace, consistency, options, (reader) => withoutUses(() => reader.has(key))),
-    server.router.peerIdleSeconds?.(keyspace.name, hash),
+    server.router.peerIdleSeconds(keyspace.name, hash),
   ]);
   checkRightsKept(client);
   return (out) => (exists ? out.integer(Math.min(account.recency.idleSeconds(hash), elsewhere)) : out.nil());
 }
 
-function withPeers({ server: { router } }: Client, request: Request): LaterCommand | null {
-  if (router.peerIdleSeconds === undefined || request.count !== 3 || !request.is(1, 'idletime')) return null;
+function withPeers(_client: Client, request: Request): LaterCommand | null {
+  if (request.count !== 3 || !request.is(1, 'idletime')) return null;
   const key = request.byteString(2);
   return { ...OBJECT_CALL, kind: 'later', run: (client) => idleTimeOf(client, key) };
 }

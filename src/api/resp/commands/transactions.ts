@@ -238,7 +238,6 @@ function withSearch(calls: readonly CallRequest[], guards: readonly Guard[]): re
  */
 function logsOrderedCommands(client: Client, { isOrdered, locals, queued }: Transaction): boolean {
   if (!isOrdered || locals === queued.length || levelOf(client) < QUEUED_CALLS_LEVEL) return false;
-  if (client.server.router.scriptReplica === undefined) return false; // The calls could not count subscribers.
   return !queued.some(({ command }) => command.name.endsWith('subscribe'));
 }
 

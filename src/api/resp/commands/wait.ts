@@ -110,7 +110,7 @@ function prepareWaitAof(request: Request, client: Client): Waiting | Refusal {
   if (isError(wanted)) return Refusal.ofReply(wanted);
   const keyspace = keyspaceOf(client);
   if (follows(keyspace)) return onFollower('WAITAOF');
-  const fsyncs = client.server.router.skipsFsync !== true;
+  const fsyncs = !client.server.router.skipsFsync;
   if (wanted.needsLocal && !fsyncs) return NO_FSYNC;
   const isDurable = localCopyOf(keyspace);
   return waitFor(keyspace, wanted.timeoutMs, (holders, isLast) => {

@@ -132,11 +132,6 @@ export class ClusterAdmission {
     return this.#founding.error;
   }
 
-  /** @deprecated The released name of `outcast`. */
-  get duplicated(): KvorumError | null {
-    return this.outcast;
-  }
-
   /** Begins the bootstrap; call it after the transport has started. Throws storage_failed. */
   start(nowMs: number): void {
     this.#nowMs = nowMs;

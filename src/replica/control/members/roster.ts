@@ -114,9 +114,4 @@ export class Roster {
   get voting(): readonly VotingMember[] {
     return this.#options.firstKeyspace.groups;
   }
-
-  /** @deprecated `ids` omits no such member any more. */
-  mayOmit(_id: ReplicaId): boolean {
-    return false;
-  }
 }

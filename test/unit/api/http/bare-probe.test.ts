@@ -1,7 +1,11 @@
 import t from 'tap';
 import { bareProbeResponse } from '../../../../src/api/http/bare-probe.js';
 
-const checks = { liveness: () => [], readiness: () => [{ name: 'writes', ok: false, detail: '/data is full' }] };
+const checks = {
+  departure: { onProbe: () => undefined },
+  liveness: () => [],
+  readiness: () => [{ name: 'writes', ok: false, detail: '/data is full' }],
+};
 const ask = (line: string) => bareProbeResponse(`${line}\r\n\r\n`, checks);
 
 t.test('a failed check gives 503 without its name or detail, unless it is excluded', async (t) => {

@@ -2,6 +2,7 @@ import t from 'tap';
 import { openRespSession } from '../../../../fixtures/resp-session.js';
 import { encodeRequest, RawClient } from '../../../../fixtures/resp-wire.js';
 import { createRespServer } from '../../../../../src/api/resp/index.js';
+import { createCluster } from '../../../../../src/host/cluster.js';
 import { createFakeRouter } from '../../../../fixtures/fake-router-resp.js';
 
 const reply = (word: string, name: string | null, count: number, type = '*'): string =>
@@ -90,7 +91,12 @@ t.test('a subscriber that does not read is cut off', async (t) => {
 });
 
 t.test('a client gets its own message after the reply, also after that of EXEC', async (t) => {
-  const { client } = await openRespSession(t);
+  // The fake's state machine, which runs the PUBLISH of a transaction, knows no subscribers.
+  const cluster = await createCluster({ replicas: 1 });
+  t.teardown(() => cluster.close());
+  const { endpoints } = await cluster.leader();
+  const client = await RawClient.open(Number(endpoints.redis?.split(':')[1]));
+  t.teardown(() => client.close());
   client.send('HELLO 3\r\nSUBSCRIBE c\r\nPUBLISH c x\r\nMULTI\r\nPUBLISH c y\r\nINCR n\r\nEXEC\r\n');
   const message = (text: string): string => `>3\r\n$7\r\nmessage\r\n$1\r\nc\r\n$1\r\n${text}\r\n`;
   const queueing = ['+OK\r\n', '+QUEUED\r\n', '+QUEUED\r\n'];

@@ -22,7 +22,7 @@ interface Sentinel {
 
 async function start(t: Test, leaderWaitMs: number, options: FakeRouterOptions = {}): Promise<Sentinel> {
   const link = { peer: replicaId('n2'), connected: true, closedBy: {}, receivedFrames: 0 };
-  const router = { ...createFakeRouter(options), links: () => [link as PeerLinkStatus] };
+  const router = Object.assign(createFakeRouter(options), { links: () => [link as PeerLinkStatus] });
   const server = await createRespServer(router, { host: '127.0.0.1', port: 0, leaderWaitMs });
   t.teardown(() => server.close());
   return { router, link, open: () => RawClient.open(server.address.port) };

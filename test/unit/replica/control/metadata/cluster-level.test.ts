@@ -148,7 +148,7 @@ t.test('a data directory of a higher level is refused', async (t) => {
 t.test('the first script of a new cluster runs at the top level, although a member has gone down', async (t) => {
   const cluster = prepareRaft(t, { hasDisks: true });
   await cluster.startAll();
-  await cluster.until('the bootstrap', () => cluster.running.every(({ replica }) => replica.gate.open));
+  await cluster.until('the bootstrap', () => cluster.running.every(({ replica }) => replica.admission.open));
   await cluster.stop(N3);
   const calls = { list: [script("return string.format('%d', 2^40)")], keyBytes: 100, valueBytes: 100 };
   const result = await submit(cluster.node(N2).keyspace, { operations: [], calls });

@@ -8,6 +8,7 @@ import { loadTopology } from '../../../../../src/config/load.js';
 import { createCluster, type Cluster } from '../../../../../src/host/cluster.js';
 import type { SemisyncStatus } from '../../../../../src/engines/semisync/semisync.js';
 import type { ReplicaNode } from '../../../../../src/host/node.js';
+import { statusOf, transferLeader } from '../../../../../src/replica/routing/keyspace-admin.js';
 import { portsBelowEphemeral } from '../../../../cluster/ports.js';
 import { exactly } from '../../../../fixtures/patterns.js';
 import { forwardBetween, makeRemote, partitionOfGroup } from '../../../../fixtures/remote-keyspaces.js';
@@ -43,7 +44,7 @@ async function start(t: Test, isRemote: (group: GroupId) => boolean): Promise<St
   t.teardown(() => cluster.close());
   const groups = cluster.nodes.flatMap(({ router }) => router.groups).filter(({ can }) => can.order);
   await until('a leader of every group', () => groups.every((group) => group.leader() !== null));
-  const led = assertDefined(cluster.nodes[0], 'n1 runs').router.groups.map((group) => () => group.status().engine);
+  const led = assertDefined(cluster.nodes[0], 'n1 runs').router.groups.map((group) => () => statusOf(group).engine);
   const areReady = (): boolean => led.every((of) => !('available' in of()) || (of() as SemisyncStatus).available > 0);
   await until('followers of every group', areReady);
   const far = assertDefined(cluster.nodes[2], 'n3 runs');
@@ -178,7 +179,7 @@ t.test('a replica without partitions', async (t) => {
 
   await t.test('names the members to operators', async (t) => {
     const [keyspace] = far.router.groups;
-    await t.rejects(assertDefined(keyspace, 'there are groups').transferLeader(null), {
+    await t.rejects(transferLeader(assertDefined(keyspace, 'there are groups'), null), {
       code: exactly('not_member'),
       message: exactly('n3 does not hold default/0: ask n2, n1'),
     });
