@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { assertDefined } from '../../src/base/assert.js';
 
-/** The commits of the releases, oldest first. Their data, peers and topologies, and the programs written for them, go on working. */
+/** The commits of the releases, oldest first. What they have stored stays readable; only the recorders in pinned/ build them all. */
 export const RELEASES = [
   '5daa68d',
   '4495295b',
@@ -17,6 +17,9 @@ export const RELEASES = [
   '35f55927',
 ] as const;
 export type Release = (typeof RELEASES)[number];
+
+/** Its replicas share a cluster with this version, and its topologies and programs go on working. */
+export const LAST_RELEASE: Release = assertDefined(RELEASES.at(-1), 'there is a release');
 
 const ROOT = fileURLToPath(new URL('../../..', import.meta.url));
 const BUILDS = join(ROOT, '.out');

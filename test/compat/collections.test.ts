@@ -1,17 +1,17 @@
-/** A cluster of release 01c1362b is upgraded replica by replica while clients change collections. */
+/** A cluster of the last release is upgraded replica by replica while clients change collections. */
 import { setTimeout as sleep } from 'node:timers/promises';
-import t, { type Test } from 'tap';
+import t from 'tap';
 import { SUPPORTED_LEVEL } from '../../src/state-machine/supported-level.js';
 import { TestCluster } from '../cluster/test-cluster.js';
 import { RawClient } from '../fixtures/resp-wire.js';
 import { retryUntil, until } from '../fixtures/until.js';
-import { CURRENT_CLI, releasedCli, requireReleased } from './build.js';
+import { CURRENT_CLI, LAST_RELEASE, releasedCli, requireReleased } from './build.js';
 import { digestsOf } from './digests.js';
-import { PATIENCE_MS, restart, SETTINGS } from './hosts.js';
+import { LAST_LEVEL, PATIENCE_MS, restart, SETTINGS } from './hosts.js';
 
 t.setTimeout(900_000);
 
-const RELEASED_CLI = releasedCli(requireReleased('01c1362b'));
+const RELEASED_CLI = releasedCli(requireReleased(LAST_RELEASE));
 const KEYSPACES = ['default', 'feed'];
 /** Acknowledged rounds of each keyspace between two steps of the upgrade. */
 const ROUNDS_PER_STEP = 15;
@@ -76,30 +76,6 @@ async function moreRounds(): Promise<void> {
   });
 }
 
-const LIBRARY = "#!lua name=a\nserver.register_function('f', function() return server.call('INCR', 'calls') end)";
-
-/** An upgraded replica refuses functions below their level, and answers the rest of FUNCTION like the release. */
-async function checkNoFunctions(t: Test, id: string): Promise<void> {
-  t.matchStrict(await ask(id, 'default', ['FUNCTION', 'LOAD', LIBRARY]), /^-ERR .*FUNCTION LOAD needs feature level 3/);
-  t.matchStrict(await ask(id, 'default', ['FCALL', 'f', '0']), /^-ERR FCALL needs feature level 3/);
-  for (const line of ['LIST', 'LIST x', 'STATS', 'FLUSH', 'FLUSH SYNC x', 'DELETE a', 'KILL']) {
-    const words = ['FUNCTION', ...line.split(' ')];
-    t.equal(await ask(id, 'default', words), await ask('n3', 'default', words), line);
-  }
-}
-
-const SET_FIELD = ['HSETEX', 'session', 'PX', '1', 'FIELDS', '1', 'token', 'secret'];
-const ADD_PLACE = ['GEOADD', 'places', '13.361389', '38.115556', 'Palermo'];
-
-/** An upgraded replica refuses expiring fields and geo commands below their level, also in a script. */
-async function checkNoLaterCommands(t: Test, id: string): Promise<void> {
-  for (const words of [SET_FIELD, ADD_PLACE]) {
-    t.matchStrict(await ask(id, 'default', words), new RegExp(`^-ERR ${words[0]} needs feature level 3`));
-    t.matchStrict(await ask(id, 'default', ['EVAL', 'return redis.call(unpack(ARGV))', '0', ...words]), /^-ERR /);
-  }
-  t.equal(await ask(id, 'default', ['DEL', 'session', 'places']), ':0\r\n');
-}
-
 t.test('the level rises with the last replica, and an upgraded one can go back until then', async (t) => {
   for (const [id, cli] of [
     ['n1', CURRENT_CLI],
@@ -109,11 +85,8 @@ t.test('the level rises with the last replica, and an upgraded one can go back u
     ['n1', CURRENT_CLI],
   ] as const) {
     await moreRounds();
-    t.matchStrict(await cluster.status('n2'), { feature_level: { current: 2 } });
+    t.matchStrict(await cluster.status('n2'), { feature_level: { current: LAST_LEVEL } });
     await restart(cluster, id, cli);
-    if (id !== 'n2') continue;
-    await checkNoFunctions(t, id);
-    await checkNoLaterCommands(t, id);
   }
   await retryUntil(
     'the raised groups',
@@ -124,26 +97,6 @@ t.test('the level rises with the last replica, and an upgraded one can go back u
     { timeoutMs: PATIENCE_MS },
   );
   await moreRounds();
-});
-
-t.test('functions run once the level has risen', async (t) => {
-  t.equal(await ask('n1', 'default', ['FUNCTION', 'LOAD', LIBRARY]), '$1\r\na\r\n');
-  for (const [at, id] of cluster.ids.entries())
-    t.equal(await ask(id, 'default', ['FCALL', 'f', '0']), `:${at + 1}\r\n`);
-});
-
-t.test('fields expire and geo commands run once the level has risen', async (t) => {
-  t.equal(await ask('n1', 'default', ['HSET', 'session', 'user', 'ada'], SET_FIELD), ':1\r\n');
-  t.equal(await ask('n2', 'default', ADD_PLACE), ':1\r\n');
-  const search = ['GEOSEARCHSTORE', 'near', 'places', 'FROMLONLAT', '15', '37', 'BYRADIUS', '200', 'km', 'STOREDIST'];
-  t.equal(await ask('n3', 'default', search), ':1\r\n');
-  await retryUntil(
-    'the expired field',
-    async () => {
-      return (await ask('n3', 'default', ['HKEYS', 'session'])) === '*1\r\n$4\r\nuser\r\n';
-    },
-    { timeoutMs: PATIENCE_MS },
-  );
 });
 
 t.test('each acknowledged script has run once', async (t) => {

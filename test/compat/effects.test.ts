@@ -1,9 +1,9 @@
-/** Leaders and followers of 0.4 and of this build agree at feature level 3. Only 0.4 logs lookup hints. */
+/** Leaders and followers of the last release and of this build agree on each other's entries. */
 import { join } from 'node:path';
 import t from 'tap';
 import { compareEffects, CURRENT, type Build } from '../fixtures/effects.js';
 import { effort } from '../fixtures/effort.js';
-import { requireReleased } from './build.js';
+import { LAST_RELEASE, requireReleased } from './build.js';
 
 t.setTimeout(900_000);
 
@@ -14,18 +14,7 @@ async function load(folder: string): Promise<Build> {
   return Object.assign({}, ...modules) as Build;
 }
 
-const FOLDER = requireReleased('c9509517');
-const RELEASED = await load(FOLDER);
-
-// A flush of 0.4 did not list the expired keys that awaited their removal, so watches missed their end. The reference gets that one
-// correction, in the scan without a size bound that lists a flush's keys, so that all changes can be compared exactly.
-const { KvState } = (await import(join(FOLDER, 'dist/src/kv/state.js'))) as {
-  KvState: { prototype: Record<'scan' | 'scanAt', (options: { maxBytes: number }, ...rest: unknown[]) => unknown> };
-};
-const { scan } = KvState.prototype;
-KvState.prototype.scan = function (options, ...rest) {
-  return options.maxBytes === Infinity ? this.scanAt(options, [], 0) : scan.call(this, options, ...rest);
-};
+const RELEASED = await load(requireReleased(LAST_RELEASE));
 
 t.test(
   'the entries of either leader give the same states, revisions, changes and events in the other build',

@@ -87,12 +87,14 @@ export async function everything(
   url: string,
   keyspace: string,
   headers: Headers = {},
+  consistency: string = keyspace === 'default' ? 'stale' : keyspace === 'feed' ? 'follower' : 'one',
 ): Promise<Map<string, string | null>> {
   const found = new Map<string, string | null>();
-  const consistency = keyspace === 'default' ? 'stale' : keyspace === 'feed' ? 'follower' : 'one';
   let next = `${url}/keyspaces/${keyspace}/kv?limit=1000&consistency=${consistency}`;
   for (;;) {
-    const page = (await (await fetch(next, { headers })).json()) as {
+    const answer = await fetch(next, { headers });
+    if (!answer.ok) throw new Error(await answer.text());
+    const page = (await answer.json()) as {
       items: { key: string; value: string | null }[];
       next_cursor?: string | null;
     };

@@ -1,11 +1,11 @@
-/** A cluster that a release has recovered from one survivor and grown again is upgraded one replica at a time. */
+/** A cluster that the last release has recovered from one survivor and grown again is upgraded one replica at a time. */
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { CURRENT_RELEASE } from '../../src/base/releases.js';
 import { TestCluster } from '../cluster/test-cluster.js';
 import { retryUntil } from '../fixtures/until.js';
-import { buildReleased, CURRENT_CLI, RELEASES, releasedCli } from './build.js';
+import { buildReleased, CURRENT_CLI, LAST_RELEASE, releasedCli } from './build.js';
 import { EVERY_ENGINE, PATIENCE_MS, SETTINGS } from './hosts.js';
 import { holdsAll, Load } from './load.js';
 
@@ -54,11 +54,10 @@ async function recoverAndGrow(cluster: TestCluster, cli: string): Promise<void> 
   }
 }
 
-// The survivor is upgraded first from one release, and last from the next.
-for (const [at, release] of RELEASES.slice(RELEASES.indexOf('b405a445')).entries()) {
-  t.test(`${release}: a recovered and regrown cluster is upgraded while it takes writes`, async (t) => {
-    const folder = buildReleased(release);
-    if (folder === null) return t.plan(0, `the history of this repository does not hold ${release}`);
+for (const order of ['first', 'last']) {
+  t.test(`a recovered and regrown cluster is upgraded while it takes writes, its survivor ${order}`, async (t) => {
+    const folder = buildReleased(LAST_RELEASE);
+    if (folder === null) return t.plan(0, `the history of this repository does not hold ${LAST_RELEASE}`);
     const cluster = await TestCluster.of(t, {
       replicas: [{ id: 'n1' }, { id: 'n2' }, { id: 'n3' }, ...SUCCESSORS.map((id) => ({ id, joining: true }))],
       settings: { ...SETTINGS, keyspaces: EVERY_ENGINE },
@@ -69,7 +68,7 @@ for (const [at, release] of RELEASES.slice(RELEASES.indexOf('b405a445')).entries
     t.teardown(() => load.stop());
     await load.until(WRITES);
 
-    for (const id of at % 2 === 0 ? cluster.ids : cluster.ids.toReversed()) {
+    for (const id of order === 'first' ? cluster.ids : cluster.ids.toReversed()) {
       await cluster.drain(id);
       await cluster.start(id, { cli: CURRENT_CLI });
       await untilReady(cluster);

@@ -2,7 +2,7 @@
 import t from 'tap';
 import { createHttpApp, type Method } from '../fixtures/http-app.js';
 
-/** Release 5daa68d ignored every name that it did not read. Programs written against it keep working unless they were misled. */
+/** A request may have names that the API does not read, unless they ask for something that would not happen. */
 const app = await createHttpApp({ feed: true });
 t.teardown(() => app.close());
 

@@ -1,11 +1,11 @@
-/** A cluster of 0.8 is upgraded replica by replica, while scripts read the time and publish. */
+/** A cluster of the last release is upgraded replica by replica, while scripts read the time and publish. */
 import t, { type Test } from 'tap';
 import { TestCluster } from '../cluster/test-cluster.js';
 import { RawClient } from '../fixtures/resp-wire.js';
 import { retryUntil } from '../fixtures/until.js';
 import { shown } from '../fixtures/virtual-redis.js';
-import { CURRENT_CLI, releasedCli, requireReleased } from './build.js';
-import { PATIENCE_MS, restart } from './hosts.js';
+import { CURRENT_CLI, LAST_RELEASE, releasedCli, requireReleased } from './build.js';
+import { LAST_LEVEL, PATIENCE_MS, restart } from './hosts.js';
 
 t.setTimeout(600_000);
 
@@ -15,7 +15,7 @@ const SCRIPT = `
   return {n, redis.call('PUBLISH', 'c', n), time[1] * 1000000 + time[2]}`;
 
 const cluster = await TestCluster.of(t, { replicas: IDS.map((id) => ({ id })) });
-await cluster.startAll({ cli: releasedCli(requireReleased('777a6918')) });
+await cluster.startAll({ cli: releasedCli(requireReleased(LAST_RELEASE)) });
 await cluster.ready();
 
 interface Run {
@@ -100,7 +100,8 @@ t.test('the lead returns to an older replica', async (t) => {
 t.test('the last upgrade and the rise of the level disturb nothing', async (t) => {
   const upgrade = async (): Promise<void> => {
     await restart(cluster, 'n3', CURRENT_CLI);
-    const isRaised = async (): Promise<boolean> => Number((await cluster.status('n2')).feature_level?.current) >= 8;
+    const isRaised = async (): Promise<boolean> =>
+      Number((await cluster.status('n2')).feature_level?.current) > LAST_LEVEL;
     await retryUntil('the rise of the level', isRaised, { timeoutMs: PATIENCE_MS });
     await lead('n1');
   };

@@ -1,20 +1,19 @@
-/** Release c9509517 copies the tree nodes that this version edits in place. Both must store the same records. */
+/** The last release and this version must store the same records for the same writes to large collections. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import t, { type Test } from 'tap';
 import { createPrng } from '../../src/base/prng.js';
-import { ADMISSION_LEVEL } from '../../src/kv/feature-level.js';
 import { SUPPORTED_LEVEL } from '../../src/state-machine/supported-level.js';
 import { TestCluster } from '../cluster/test-cluster.js';
 import { FIRST_SEED } from '../fixtures/effort.js';
 import { encodeRequest, RawClient } from '../fixtures/resp-wire.js';
 import { retryUntil, until } from '../fixtures/until.js';
-import { CURRENT_CLI, releasedCli, requireReleased } from './build.js';
+import { CURRENT_CLI, LAST_RELEASE, releasedCli, requireReleased } from './build.js';
 import { digestsOf } from './digests.js';
-import { PATIENCE_MS, restart } from './hosts.js';
+import { LAST_LEVEL, PATIENCE_MS, restart } from './hosts.js';
 
 t.setTimeout(900_000);
 
-const RELEASED_CLI = releasedCli(requireReleased('c9509517'));
+const RELEASED_CLI = releasedCli(requireReleased(LAST_RELEASE));
 /** Enough for a tree of three levels. */
 const MEMBERS = 5000;
 const ROUNDS_PER_STEP = 15;
@@ -113,7 +112,7 @@ async function compareAt(t: Test, id: string): Promise<void> {
 }
 
 await cluster.startAll({ cli: RELEASED_CLI });
-await reachLevel(ADMISSION_LEVEL);
+await reachLevel(LAST_LEVEL);
 const pairs = Array.from({ length: MEMBERS }, (_, number) => `${score()} ${memberOf(number)}`);
 await retryUntil('the members', async () => await send('n1', [`ZADD board ${pairs.join(' ')}`]), {
   timeoutMs: PATIENCE_MS,

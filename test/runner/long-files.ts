@@ -1,8 +1,5 @@
-import { RELEASES } from '../compat/build.js';
-
 /** The test files that the gate runs and CI does not: slow tests that guard no everyday change, or whose subject a faster test covers. */
 export const LONG_FILES: readonly string[] = [
-  ...RELEASES.slice(0, -1).map((release) => `compat/released-${release}`),
   'browser/lab',
   'cli/admin-directory',
   'cli/admit',
@@ -113,21 +110,12 @@ export const LONG_FILES: readonly string[] = [
   'cluster/transfer-merging',
   'cluster/watch',
   'compat/busy-cluster',
-  'compat/cache',
-  'compat/client-088b8f38',
-  'compat/client-777a6918',
+  'compat/client',
   'compat/collections',
-  'compat/databases',
   'compat/effects',
-  'compat/follow',
   'compat/locks',
-  'compat/merging',
-  'compat/merging-expiry',
-  'compat/number-format',
   'compat/recovered',
-  'compat/replay',
   'compat/script-order',
-  'compat/scripts',
   'compat/sorted-sets',
   'conformance/concurrent/installed',
   'conformance/concurrent/rules',

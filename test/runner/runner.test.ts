@@ -1,6 +1,5 @@
 import { readdirSync } from 'node:fs';
 import t from 'tap';
-import { RELEASES } from '../compat/build.js';
 import { containing } from '../fixtures/patterns.js';
 import { lackOfBreadth, seedsComment, seedsIn, sumSeeds } from './breadth.js';
 import { processesOf, TESTS, tierOf, type Tier } from './files.js';
@@ -14,7 +13,6 @@ t.test('each test file runs once in CI, or in the gate or the search', async (t)
   t.equal(new Set(run).size, run.length);
   const [long, search] = [filesOf('long'), filesOf('search')];
   t.strictSame([...new Set([...run, ...long, ...search])].sort(), all.sort());
-  for (const release of RELEASES) t.ok(all.includes(`compat/released-${release}.test.js`), release);
   const tiersOf = (name: string): boolean[] => [run, long, search].map((files) => files.includes(`${name}.test.js`));
   t.strictSame(tiersOf('sim/raft'), [true, true, true], 'a sweep');
   t.strictSame(tiersOf('unit/wire/codec'), [true, false, true], 'a property test of one size');

@@ -1,7 +1,7 @@
 import { rmSync } from 'node:fs';
 import t, { type Test } from 'tap';
 import { connect } from '../../../src/client/client.js';
-import { buildReleased, RELEASES } from '../../compat/build.js';
+import { buildReleased, LAST_RELEASE } from '../../compat/build.js';
 import { projectRoot } from '../../fixtures/project-root.js';
 import { Machines } from './machines.js';
 
@@ -94,8 +94,8 @@ t.test('certificates, tokens, passwords and hosts are replaced while a program w
 });
 
 t.test('a cluster of the released version is upgraded while a program writes', async (t) => {
-  const released = buildReleased(RELEASES[0]);
-  if (released === null) return t.plan(0, `the history of this repository does not hold ${RELEASES[0]}`);
+  const released = buildReleased(LAST_RELEASE);
+  if (released === null) return t.plan(0, `the history of this repository does not hold ${LAST_RELEASE}`);
   const machines = new Machines(released, { KVORUM_NODE: 'db1:8101,db2:8101,db3:8101' });
   t.teardown(() => machines.close());
   const replicas = HOSTS.map((n) => {

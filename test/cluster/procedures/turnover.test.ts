@@ -3,16 +3,14 @@ import t, { type Test } from 'tap';
 import { connect, type KvorumClient } from '../../../src/client/client.js';
 import type { MembersView } from '../../../src/client/members.js';
 import type { Finding } from '../../../src/observe/findings.js';
-import { buildReleased, releasedCli } from '../../compat/build.js';
+import { releasedCli } from '../../compat/build.js';
 import { projectRoot } from '../../fixtures/project-root.js';
 import { retryUntil } from '../../fixtures/until.js';
 import { Load, type Access } from './load.js';
 import { Machines, PATIENCE_MS } from './machines.js';
-import { commandsOf } from './page.js';
 
 t.setTimeout(3_000_000);
 
-const RELEASE_0_5 = '8d7ca481';
 const POLL_MS = 150;
 const SLOW = {
   KVORUM_TIMING_TICK_MS: '100',
@@ -60,11 +58,11 @@ interface Site {
 const copyAndStart = (n: number): string => `scp n${n}/* kvorum@db${n}:; ssh root@db${n} systemctl start kvorum`;
 
 /** Deploys one host with TLS, a user and a merging keyspace, and puts it under load. */
-async function deploy(t: Test, build: string): Promise<Site> {
-  const machines = new Machines(build, SLOW);
+async function deploy(t: Test): Promise<Site> {
+  const machines = new Machines(projectRoot(), SLOW);
   let load: Load | null = null;
   t.teardown(() => Promise.resolve(load?.close()).finally(() => machines.close()));
-  await machines.type(`node ${releasedCli(build)} init --hosts db1 --cluster shop; cd shop
+  await machines.type(`node ${releasedCli(projectRoot())} init --hosts db1 --cluster shop; cd shop
     echo '  likes: { engine: lww, conflicts: merge }' >> n1/kvorum.yaml
     ${copyAndStart(1)}
     until kvorum status; do sleep 1; done`);
@@ -190,27 +188,8 @@ t.test(
   'one host grows to five, every host is replaced, and the cluster shrinks to three',
   { timeout: 1_500_000 },
   async (t) => {
-    const site = await deploy(t, projectRoot());
+    const site = await deploy(t);
     for (const step of STEPS) await take(t, site, step);
     await check(t, site);
   },
 );
-
-t.test('the same holds for a cluster that 0.5 grew, after its upgrade', { timeout: 1_500_000 }, async (t) => {
-  const released = buildReleased(RELEASE_0_5);
-  if (released === null) return t.plan(0, `the history of this repository does not hold ${RELEASE_0_5}`);
-  const site = await deploy(t, released);
-  const { hosts, load, machines } = site;
-  const old = `node ${releasedCli(released)}`;
-  for (const n of [2, 3]) {
-    await machines.type(`${old} init --hosts db${n} --add; ${copyAndStart(n)}; ${old} member add n${n} --promote
-      for n in ${[...hosts].join(' ')}; do scp n$n/kvorum.yaml kvorum@db$n:; done`);
-    hosts.add(n);
-    load.include(machines.address(n));
-  }
-  await machines.type('npm pack');
-  await machines.type(commandsOf('docs/upgrading.md', 'Upgrade each host').replace('kvorum doctor', ''));
-  await machines.type('for n in {4..10}; do ssh root@db$n "cd /opt/kvorum && npm install $(echo $PWD/*.tgz)"; done');
-  for (const step of STEPS.slice(2)) await take(t, site, step);
-  await check(t, site);
-});

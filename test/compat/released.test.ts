@@ -1,5 +1,6 @@
+/** The programs, topologies and clusters of the last release go on working with this version. */
 import { execFileSync } from 'node:child_process';
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import t, { type Test } from 'tap';
@@ -11,39 +12,34 @@ import { METRICS } from '../../src/observe/catalogue.js';
 import { TestCluster } from '../cluster/test-cluster.js';
 import { retryUntil } from '../fixtures/until.js';
 import { digestsOf } from './digests.js';
-import { buildReleased, CURRENT_CLI, RELEASES, type Release, releasedCli } from './build.js';
+import { buildReleased, CURRENT_CLI, LAST_RELEASE, releasedCli } from './build.js';
 import { checkpointFiles, EVERY_ENGINE, KEYSPACES, PATIENCE_MS, restart, SETTINGS } from './hosts.js';
 import { holdsAll, Load } from './load.js';
 
 interface Released {
-  readonly release: Release;
   readonly folder: string;
   readonly cli: string;
 }
 
-const TESTS = new Map<string, (t: Test, from: Released) => Promise<void>>();
+t.setTimeout(1_200_000);
 
-/** Runs the tests of this file against a release. */
-export function testRelease(release: Release): void {
-  t.setTimeout(1_200_000);
-  for (const [name, test] of TESTS) {
-    t.test(name, async (t) => {
-      const folder = buildReleased(release);
-      if (folder === null) return t.plan(0, `the history of this repository does not hold ${release}`);
-      await test(t, { release, folder, cli: releasedCli(folder) });
-    });
-  }
+function testRelease(name: string, test: (t: Test, from: Released) => Promise<void>): void {
+  t.test(name, async (t) => {
+    const folder = buildReleased(LAST_RELEASE);
+    if (folder === null) return t.plan(0, `the history of this repository does not hold ${LAST_RELEASE}`);
+    await test(t, { folder, cli: releasedCli(folder) });
+  });
 }
 
 async function load(from: Released, module: string): Promise<Record<string, unknown>> {
   return (await import(join(from.folder, 'dist/src', module))) as Record<string, unknown>;
 }
 
-TESTS.set('what programs import is still exported', async (t, from) => {
+testRelease('what programs import is still exported', async (t, from) => {
   for (const name of Object.keys(await load(from, 'index.js'))) t.ok(name in kvorum, name);
 });
 
-TESTS.set('error codes mean what they meant', async (t, from) => {
+testRelease('error codes mean what they meant', async (t, from) => {
   const { ERRORS } = (await load(from, 'index.js')) as Pick<typeof kvorum, 'ERRORS'>;
   for (const [code, before] of Object.entries(ERRORS)) {
     const now = kvorum.ERRORS[code as kvorum.ErrorCode];
@@ -52,23 +48,21 @@ TESTS.set('error codes mean what they meant', async (t, from) => {
   }
 });
 
-TESTS.set('metrics keep their names, types and labels', async (t, from) => {
+testRelease('metrics keep their names, types and labels', async (t, from) => {
   const before = (await load(from, 'observe/catalogue.js'))['METRICS'] as typeof METRICS;
   for (const [name, { labels, type }] of Object.entries(before)) {
     t.hasStrict(METRICS[name as keyof typeof METRICS], { type, labels }, name);
   }
 });
 
-/** The defaults that have changed: limits that have risen, and the settings whose upgrade step is in the changelog of 0.10. */
-const CHANGED: Readonly<Record<string, boolean | number>> = {
+/** The defaults that have changed: the settings whose upgrade step is in the changelog of 0.10. */
+const CHANGED: Readonly<Record<string, boolean>> = {
   'api.redisStandalone': true,
   'keyspaces.*.boundScripts': true,
   'repair.auto': true,
-  'limits.keyBytes': LIMITS.keyBytes,
-  'limits.valueBytes': LIMITS.valueBytes,
 };
 
-TESTS.set('options keep their names, units and defaults', async (t, from) => {
+testRelease('options keep their names, units and defaults', async (t, from) => {
   const before = (await load(from, 'config/options.js'))['OPTIONS'] as typeof OPTIONS;
   for (const option of before) {
     const now = OPTIONS.find(({ path, scope }) => path === option.path && scope === option.scope);
@@ -81,7 +75,7 @@ TESTS.set('options keep their names, units and defaults', async (t, from) => {
   }
 });
 
-TESTS.set('topology files are read as before', async (t, from) => {
+testRelease('topology files are read as before', async (t, from) => {
   const before = (await load(from, 'index.js')) as Pick<typeof kvorum, 'loadTopology'>;
   const configs = join(from.folder, 'configs');
   const files = ['.', 'hosts'].flatMap((dir) =>
@@ -89,20 +83,11 @@ TESTS.set('topology files are read as before', async (t, from) => {
   );
   for (const file of files.filter((path) => path.endsWith('.yaml') && existsSync(path))) {
     const { topology } = before.loadTopology({ file });
-    const text = readFileSync(file, 'utf8');
-    const raised = (['keyBytes', 'valueBytes'] as const).filter((name) => !text.includes(name));
-    const limits = { ...topology.limits, ...Object.fromEntries(raised.map((name) => [name, LIMITS[name]])) };
-    // No example states `reads: leader`, which was the default of semisync.
-    const keyspaces = topology.keyspaces.map((each) => (each.reads === 'leader' ? { ...each, reads: 'strong' } : each));
     const changed = {
-      api: { ...topology.api, ...('redisStandalone' in topology.api && { redisStandalone: true }) },
-      ...('repair' in topology && { repair: { ...topology.repair, auto: true } }),
+      api: { ...topology.api, redisStandalone: true },
+      repair: { ...topology.repair, auto: true },
     };
-    t.hasStrict(
-      kvorum.loadTopology({ file }).topology,
-      { ...topology, limits, keyspaces, ...changed },
-      file.slice(configs.length),
-    );
+    t.hasStrict(kvorum.loadTopology({ file }).topology, { ...topology, ...changed }, file.slice(configs.length));
   }
 });
 
@@ -115,7 +100,7 @@ function flagsOf(cli: string): ReadonlyMap<string, readonly string[]> {
 
 const ON_BY_DEFAULT = ['--api-redis-standalone', '--repair-auto'];
 
-TESTS.set('commands keep their flags', async (t, from) => {
+testRelease('commands keep their flags', async (t, from) => {
   const now = flagsOf(CURRENT_CLI);
   const before = flagsOf(from.cli);
   t.ok(before.size > 20, `${before.size} commands`);
@@ -138,39 +123,14 @@ async function pathsOf(url: string): Promise<Paths> {
   return paths;
 }
 
-/** Waits until the checkpoint of each keyspace at each replica has a file whose name starts with `prefix`. */
-async function untilCheckpoints(cluster: TestCluster, prefix: string): Promise<void> {
+async function untilCheckpoints(cluster: TestCluster): Promise<void> {
   for (const id of cluster.ids) {
     await retryUntil(
-      `${id} has a file ${prefix} for each keyspace`,
-      () => {
-        const files = checkpointFiles(cluster, id);
-        return KEYSPACES.every((name) => files.some((file) => file.startsWith(`${name}%2F0/${prefix}`)));
-      },
+      `${id} has a checkpoint of each keyspace`,
+      () => KEYSPACES.every((name) => checkpointFiles(cluster, id).includes(`${name}%2F0/MANIFEST`)),
       { timeoutMs: PATIENCE_MS },
     );
   }
-}
-
-async function isMigrated(t: Test, cluster: TestCluster): Promise<void> {
-  await untilCheckpoints(cluster, 'MANIFEST');
-  await retryUntil(
-    'the removal of all LMDB files',
-    () => {
-      return cluster.ids.every((id) => checkpointFiles(cluster, id).every((file) => !file.includes('/gen-')));
-    },
-    { timeoutMs: PATIENCE_MS },
-  );
-  t.pass('all checkpoints are migrated');
-}
-
-/** The releases before 0.3 keep checkpoints in LMDB files. */
-function hasLmdb({ release }: Released): boolean {
-  return RELEASES.indexOf(release) < RELEASES.indexOf('01c1362b');
-}
-
-function lacksLongKeys({ release }: Released): boolean {
-  return RELEASES.indexOf(release) < RELEASES.indexOf('8d7ca481');
 }
 
 /** Enough for a checkpoint of each keyspace. */
@@ -182,17 +142,16 @@ async function startReleased(t: Test, from: Released): Promise<{ cluster: TestCl
   const load = new Load(cluster);
   t.teardown(() => load.stop());
   await load.until(WRITES);
-  await untilCheckpoints(cluster, hasLmdb(from) ? 'gen-' : 'MANIFEST');
+  await untilCheckpoints(cluster);
   return { cluster, load };
 }
 
-TESTS.set('data directories of the released version open whole, after kill -9', async (t, from) => {
+testRelease('data directories of the released version open whole, after kill -9', async (t, from) => {
   const { cluster, load } = await startReleased(t, from);
   const paths = await pathsOf(cluster.url('n1'));
   await cluster.stopAll('kill');
   await load.stop();
   await cluster.startAll();
-  await isMigrated(t, cluster);
   await holdsAll(t, cluster, load);
   const now = await pathsOf(cluster.url('n1'));
   for (const [path, methods] of Object.entries(paths)) {
@@ -202,13 +161,6 @@ TESTS.set('data directories of the released version open whole, after kill -9', 
       `routes of ${path}`,
     );
   }
-  if (!hasLmdb(from)) return;
-  await cluster.drain('n1');
-  await t.rejects(
-    cluster.start('n1', { cli: from.cli }),
-    /^ended with [1-9].*has format 3/s,
-    'the released version refuses a migrated directory',
-  );
 });
 
 async function createUser(url: string): Promise<{ readonly status: number; readonly code?: string }> {
@@ -263,53 +215,26 @@ function putLongKey(url: string, keyspace: string): Promise<Response> {
   return fetch(`${url}/keyspaces/${keyspace}/kv/${LONG_KEY}`, { method: 'PUT', body: 'long' });
 }
 
-/** Older replicas could not decode the entry. */
-async function refusesLongKeys(t: Test, url: string): Promise<void> {
-  for (const keyspace of KEYSPACES) {
-    t.matchStrict(
-      await (await putLongKey(url, keyspace)).text(),
-      /key_too_large.*until every replica|until every replica.*key_too_large/s,
-      keyspace,
-    );
-  }
-}
-
 /** Upgrades n1, lets it write checkpoints, and starts it with the released version again. */
-async function goesBack(t: Test, from: Released, cluster: TestCluster, load: Load): Promise<void> {
+async function goesBack(from: Released, cluster: TestCluster, load: Load): Promise<void> {
   for (const cli of [CURRENT_CLI, from.cli]) {
     await restart(cluster, 'n1', cli);
     await cluster.ready();
     if (cli === CURRENT_CLI) await load.until(load.least + WRITES);
   }
-  if (!hasLmdb(from)) return;
-  t.strictSame(
-    checkpointFiles(cluster, 'n1').filter((file) => !file.includes('/gen-')),
-    [],
-    'an upgraded replica keeps LMDB files while it may go back',
-  );
 }
 
-TESTS.set('a cluster is upgraded replica by replica while it takes writes', async (t, from) => {
+testRelease('a cluster is upgraded replica by replica while it takes writes', async (t, from) => {
   const { cluster, load } = await startReleased(t, from);
   const sessions = await sessionsAt(cluster.url('n1'));
-  if (from.release !== RELEASES[0]) await goesBack(t, from, cluster, load);
+  await goesBack(from, cluster, load);
   for (const id of cluster.ids) {
     await restart(cluster, id, CURRENT_CLI);
     await cluster.ready();
     await load.until(load.least + WRITES / 10);
     await honoursSessions(t, cluster, sessions);
     await honoursSessions(t, cluster, await sessionsAt(cluster.url(id)));
-    if (id === cluster.ids[0] && lacksLongKeys(from)) await refusesLongKeys(t, cluster.url(id));
-    if (id === cluster.ids.at(-1) || from.release !== RELEASES[0]) continue;
-    const early = await createUser(cluster.url(id));
-    t.hasStrict(
-      early,
-      { status: 503, code: 'not_enough_replicas' },
-      'replicas of the first release would ask for no user',
-    );
-    t.equal((await fetch(`${cluster.url(id)}/kv/n1-0`)).status, 200, 'and nothing has changed');
   }
-  await isMigrated(t, cluster);
   await load.stop();
   for (const keyspace of KEYSPACES) {
     await retryUntil(`a long key in ${keyspace}`, async () => (await putLongKey(cluster.url('n1'), keyspace)).ok, {

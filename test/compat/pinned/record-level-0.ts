@@ -1,24 +1,23 @@
-/** A log that release 4495295b wrote replays to the state that it gave there, also where that state is wrong. */
+/**
+ * Records a log of release 0.2 with every call that it has, and with scripts that it computes wrongly:
+ * `node dist/test/compat/pinned/record-level-0.js`.
+ */
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
-import t from 'tap';
-import { assertDefined } from '../../src/base/assert.js';
-import { groupId, replicaId } from '../../src/base/brand.js';
-import { createPrng } from '../../src/base/prng.js';
-import { commandsOf, commandText } from '../../src/cli/commands/stored-text.js';
-import { KvStateMachine, type KvBase } from '../../src/state-machine/index.js';
-import { openStorage } from '../../src/storage/index.js';
-import { TestCluster } from '../cluster/test-cluster.js';
-import { drawCommands, FAMILIES, type Words } from '../fixtures/call-commands.js';
-import { effort, FIRST_SEED } from '../fixtures/effort.js';
-import { containing } from '../fixtures/patterns.js';
-import { encodeRequest, RawClient } from '../fixtures/resp-wire.js';
-import { releasedCli, requireReleased } from './build.js';
-
-t.setTimeout(900_000);
+import { assert } from '../../../src/base/assert.js';
+import { createPrng } from '../../../src/base/prng.js';
+import { commandsOf } from '../../../src/cli/commands/stored-text.js';
+import type { KvStateMachine } from '../../../src/state-machine/index.js';
+import { TestCluster } from '../../cluster/test-cluster.js';
+import { drawCommands, FAMILIES, type Words } from '../../fixtures/call-commands.js';
+import { encodeRequest, RawClient } from '../../fixtures/resp-wire.js';
+import { releasedCli, requireReleased } from '../build.js';
+import { copyData, writeArchive } from './archive.js';
+import { LEVEL_0, listing, loggedPayloads, NO_CHECKPOINT, type Level0Facts } from './level-0.js';
 
 const RELEASED = requireReleased('4495295b');
-const NO_CHECKPOINT: KvBase = { get: () => undefined, has: () => false, range: () => [] };
-const COMMANDS_PER_FAMILY = effort(150, 600);
+const COMMANDS_PER_FAMILY = 600;
 
 /** Stores the reply of a command, so that replies and error texts become part of the state. */
 const RECORD_CALL = "redis.call('SET', 'reply', cmsgpack.pack(redis.pcall(unpack(ARGV))))";
@@ -55,7 +54,7 @@ async function send(client: RawClient, requests: readonly Words[]): Promise<void
 
 /** Each drawn command runs alone, in a transaction, and in a script. */
 async function writeCommands(client: RawClient): Promise<void> {
-  const prng = createPrng(FIRST_SEED);
+  const prng = createPrng(1);
   const extra: readonly Words[] = [['RANDOMKEY'], ['SCAN', '0'], ['KEYS', '*'], ['DBSIZE'], ['FLUSHDB'], ['FLUSHALL']];
   for (const family of Object.values(FAMILIES)) {
     for (const words of [...drawCommands(prng, family, Date.now(), COMMANDS_PER_FAMILY), ...extra]) {
@@ -91,7 +90,7 @@ async function writeOperations(url: string): Promise<readonly number[]> {
   const put = { op: 'put', key: 'txn', value: '1' };
   const session = '?client_id=c&seq=1';
   const requests: readonly (readonly [method: string, path: string, body?: unknown])[] = [
-    ['PUT', '/kv/http?ttl_ms=3600000', { value: '1' }],
+    ['PUT', '/kv/http?ttl_ms=3000000000000', { value: '1' }],
     ['PUT', `/kv/once${session}`, { value: '1' }],
     ['PUT', `/kv/once${session}`, { value: '1' }],
     ['POST', '/kv/http/cas', { expected: '1', value: '2' }],
@@ -119,78 +118,33 @@ async function writeOperations(url: string): Promise<readonly number[]> {
   return statuses;
 }
 
-/** Values and revisions of the keys that do not expire during the test. */
-async function listing(url: string): Promise<unknown> {
-  const { items } = (await (await fetch(`${url}/kv?limit=1000`)).json()) as { items: Record<string, unknown>[] };
-  return items.map(({ key, revision, value, value_base64, version }) => [
-    key,
-    value ?? value_base64,
-    revision,
-    version,
-  ]);
-}
-
-async function loggedPayloads(dir: string): Promise<readonly Uint8Array[]> {
-  const identity = { cluster: 'test', replica: replicaId('n1') };
-  const storage = await openStorage({ dir, identity, segmentBytes: 64 * 1024 * 1024, fsync: false });
-  const { baseIndex, entries } = assertDefined(storage.log.recovered.get(groupId('default', 0)), 'the group has a log');
-  await storage.close();
-  t.equal(baseIndex, 0, 'the log is whole');
-  return entries.filter(({ kind }) => kind === 'commands').map(({ payload }) => payload);
-}
-
-const storage = { fsync: false, retainBytes: 1024 ** 3 };
-const cluster = await TestCluster.of(t, { replicas: 1, settings: { storage } });
+const scratch = mkdtempSync(join(tmpdir(), 'kvorum-pinned-'));
+const out = join(scratch, 'out');
+const cluster = await TestCluster.create(scratch, LEVEL_0);
 await cluster.startAll({ cli: releasedCli(RELEASED) });
 const writer = await RawClient.open(cluster.replica('n1').redisPort);
 await writeCommands(writer);
 await writeScripts(writer);
 writer.close();
 const statuses = await writeOperations(cluster.url('n1'));
-const before = await listing(cluster.url('n1'));
-await cluster.stopAll('kill');
+assert(Math.max(...statuses) < 300, 'the release has taken every operation');
+const items = await listing(cluster.url('n1'));
+await cluster.close();
+mkdirSync(out);
+copyData(cluster.dataDir, join(out, 'data'));
 
-t.test('both state machines have the same digest after every entry', async (t) => {
-  t.strictSame(
-    statuses.filter((status) => status >= 300),
-    [],
-    'the release has taken every operation',
-  );
-  const kv = (await import(join(RELEASED, 'dist/src/kv/index.js'))) as { KvStateMachine: typeof KvStateMachine };
-  const { CALLS } = (await import(join(RELEASED, 'dist/src/kv/calls/table.js'))) as { CALLS: Map<string, unknown> };
-  const unused = new Set(CALLS.keys());
-  const [released, current] = [kv.KvStateMachine.open(NO_CHECKPOINT, null), KvStateMachine.open(NO_CHECKPOINT, null)];
-  for (const payload of await loggedPayloads(join(cluster.dataDir, 'n1'))) {
-    const commands = commandsOf(payload, false) ?? [];
-    for (const { name } of commands.flatMap(({ calls }) => calls?.list ?? [])) unused.delete(name);
-    released.applyBatch(payload, null);
-    current.applyBatch(payload, null);
-    if (current.digest() === released.digest()) continue;
-    t.fail(`seed ${FIRST_SEED}: the states differ after ${commands.map(commandText).join('; ')}`);
-    return;
-  }
-  t.strictSame([...unused], [], 'the log holds every call of the release');
+const kv = (await import(join(RELEASED, 'dist/src/kv/index.js'))) as { KvStateMachine: typeof KvStateMachine };
+const { CALLS } = (await import(join(RELEASED, 'dist/src/kv/calls/table.js'))) as { CALLS: Map<string, unknown> };
+const unused = new Set(CALLS.keys());
+const machine = kv.KvStateMachine.open(NO_CHECKPOINT, null);
+const digests = (await loggedPayloads(join(cluster.dataDir, 'n1'))).map((payload) => {
+  for (const { name } of (commandsOf(payload, false) ?? []).flatMap(({ calls }) => calls?.list ?? []))
+    unused.delete(name);
+  machine.applyBatch(payload, null);
+  return machine.digest();
 });
-
-t.test('this version opens the directory, and runs new scripts at the new feature level', async (t) => {
-  await cluster.startAll();
-  t.strictSame(await listing(cluster.url('n1')), before);
-  const client = await RawClient.open(cluster.replica('n1').redisPort);
-  t.teardown(() => client.close());
-  t.matchStrict(
-    await client.ask('GET', 'caught-0'),
-    containing('-2147483648'),
-    'the wrong result of the release is kept',
-  );
-  t.equal(await client.ask('EVAL', "return string.format('%d', 1735689600000)", '0'), '$13\r\n1735689600000\r\n');
-});
-
-t.test('both releases refuse the directory from then on', async (t) => {
-  await cluster.stopAll('drain');
-  for (const release of [RELEASED, requireReleased('5daa68d')]) {
-    await t.rejects(
-      cluster.start('n1', { cli: releasedCli(release) }),
-      /^ended with 3:.*has format 3, written by Kvorum/s,
-    );
-  }
-});
+assert(unused.size === 0, `the log holds every call of the release, also ${[...unused].join()}`);
+const facts: Level0Facts = { items, digests };
+writeFileSync(join(out, 'facts.json'), JSON.stringify(facts));
+process.stdout.write(`${writeArchive('clusters/4495295b-level-0', out)}: ${digests.length} entries\n`);
+rmSync(scratch, { recursive: true });

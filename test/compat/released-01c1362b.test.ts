@@ -1,3 +1,0 @@
-import { testRelease } from './released.js';
-
-testRelease('01c1362b');

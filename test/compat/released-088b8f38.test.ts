@@ -1,3 +1,0 @@
-import { testRelease } from './released.js';
-
-testRelease('088b8f38');

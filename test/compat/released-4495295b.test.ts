@@ -1,3 +1,0 @@
-import { testRelease } from './released.js';
-
-testRelease('4495295b');

@@ -1,3 +1,0 @@
-import { testRelease } from './released.js';
-
-testRelease('777a6918');

@@ -1,3 +1,0 @@
-import { testRelease } from './released.js';
-
-testRelease('8d7ca481');

@@ -1,3 +1,0 @@
-import { testRelease } from './released.js';
-
-testRelease('b405a445');
