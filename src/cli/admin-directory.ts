@@ -34,7 +34,7 @@ function isOwn(command: Command, view: MembersView): boolean {
   return local.length === 0 && view.cluster === cluster && isVerified && overlaps;
 }
 
-function usedIds({ changes = [], members }: MembersView): readonly string[] {
+function usedIds({ changes, members }: MembersView): readonly string[] {
   return [...members, ...changes].map(({ id }) => id);
 }
 
@@ -116,7 +116,7 @@ export function prepareHost(
 /** The folder that an earlier run of the same command chose. */
 function earlierFolder(listed: readonly Entry[], view: MembersView, request: HostRequest): string | undefined {
   const { host, id: named, replaces } = request;
-  const { changes = [], members } = view;
+  const { changes, members } = view;
   const stateOf = (id: string): string =>
     changes.find((each) => each.id === id)?.state ?? (members.some((each) => each.id === id) ? 'active' : 'unknown');
   const there = listed.filter((entry) => isOnHost(entry, host)).map(({ id }) => id);

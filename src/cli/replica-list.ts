@@ -64,7 +64,7 @@ export function currentEntries(listed: readonly Entry[], view: MembersView): rea
   const all = [...entries.values()];
   const rankOf = ({ id }: Entry): number => {
     const member = view.members.find((each) => each.id === id);
-    const isJoining = view.changes?.some((each) => each.id === id && each.state === 'joining') === true;
+    const isJoining = view.changes.some((each) => each.id === id && each.state === 'joining');
     return member?.connected === true ? 2 : Number(member === undefined || isJoining);
   };
   const ranked = all.toSorted((one, other) => rankOf(other) - rankOf(one));

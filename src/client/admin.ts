@@ -3,7 +3,7 @@ import { json } from 'node:stream/consumers';
 import type { SavedUsers } from '../transfer/backup/format/access.js';
 import type { MoveActivity } from '../transfer/backup/format/documents.js';
 import type { ClusterSettings } from '../transfer/backup/format/settings.js';
-import { isKvorumError, KvorumError } from '../base/errors/error.js';
+import { KvorumError } from '../base/errors/error.js';
 import type { Body } from './answers.js';
 import { percentEncode, toBytes } from './bytes.js';
 import { commandJson, toReplyOrError, type Command, type Reply } from './collections.js';
@@ -32,7 +32,6 @@ import type { CertificateView, Health, KeyspaceView, Status } from './status.js'
 import type { NewUser, TokenCreated, TokenView, UserCreated, UserGrant, UserView } from './users.js';
 import type { BoundOptions } from '../base/eviction.js';
 import { databaseName } from '../base/databases.js';
-import { RELEASE_0_6 } from '../base/releases.js';
 
 /** The server's default time limit for a membership change. */
 const CHANGE_MS = 8000;
@@ -50,6 +49,8 @@ const RECOVER_MS = 120_000;
 const CHECKPOINT_MS = 600_000;
 /** The margin by which the client's timeout exceeds the server's, so that the response arrives. */
 const ANSWER_SLACK_MS = 2000;
+/** Without these flags, a replica of 0.9 refuses to back up the kinds of data that they name. */
+const ALL_DATA = { collections: 'true', expiring_fields: 'true', long_keys: 'true' } as const;
 
 const CALL = ['signal', 'timeoutMs'] as const satisfies OptionName[];
 const MEMBER_CHANGE = [...CALL, 'keyspace', 'onProgress'] as const satisfies OptionName[];
@@ -57,12 +58,6 @@ const MEMBER_CHANGE = [...CALL, 'keyspace', 'onProgress'] as const satisfies Opt
 export interface BackupOptions extends CallOptions {
   readonly since?: number | undefined;
   readonly history?: string | undefined;
-  /** True if the caller reads backup format 3. Otherwise a partition that holds a collection is refused. */
-  readonly collections?: boolean | undefined;
-  /** True if the caller reads backup format 4. Otherwise a partition that holds an expiring hash field is refused. */
-  readonly expiringFields?: boolean | undefined;
-  /** True if the caller reads backup format 5. Otherwise a partition that holds a key above 1,900 bytes is refused. */
-  readonly longKeys?: boolean | undefined;
   /** Whether to include the keys that an unfinished MOVE has taken. If absent, the call waits until none is in transit. */
   readonly moving?: boolean;
   /** Whether the response may wait for hours until it is read. */
@@ -74,7 +69,7 @@ export interface RestoreOptions extends CallOptions {
   readonly load?: number | undefined;
   /** Whether the keyspace is in import mode, and so takes expired values too. */
   readonly importing?: boolean;
-  /** Whether keys that exist are kept. A replica before 0.9 answers `route_not_found`. */
+  /** Whether keys that exist are kept. */
   readonly missing?: boolean;
 }
 
@@ -143,20 +138,11 @@ export class AdminClient {
    */
   async database(database: number, options: CallOptions = {}): Promise<KeyspaceView> {
     checkOptions('database', options, CALL);
-    // Older replicas number the keyspaces of the topology by position.
-    const known = (await this.keyspaces(options)).find(
-      (view, at) => (view.database ?? (view.created ? null : at)) === database,
-    );
+    const known = (await this.keyspaces(options)).find((view) => view.database === database);
     if (known !== undefined) return known;
     // The request is idempotent, so it is retried on any replica like a read.
     const request = { kind: 'read', method: 'POST', path: '/admin/databases', body: { database } } as const;
-    try {
-      return (await this.requests.call(request, { timeoutMs: CREATE_MS, ...options })) as unknown as KeyspaceView;
-    } catch (error) {
-      if (!isKvorumError(error) || error.code !== 'route_not_found') throw error;
-      const detail = `Database ${database} is not in the topology, and the replica runs an older version: upgrade all replicas`;
-      throw new KvorumError('unsupported_operation', detail);
-    }
+    return (await this.requests.call(request, { timeoutMs: CREATE_MS, ...options })) as unknown as KeyspaceView;
   }
 
   /** Creates a keyspace on every replica. `settings`: as under `keyspaces.<name>` in a topology file. */
@@ -177,43 +163,11 @@ export class AdminClient {
    * sent.
    */
   async openBackup(keyspace: string, options: BackupOptions = {}): Promise<AsyncIterable<Uint8Array>> {
-    checkOptions('openBackup', options, [
-      ...CALL,
-      'collections',
-      'expiringFields',
-      'history',
-      'longKeys',
-      'moving',
-      'queued',
-      'since',
-    ]);
-    const { collections, expiringFields, history, longKeys, moving, queued, since, ...call } = options;
-    const reads = {
-      collections: collections === true ? 'true' : undefined,
-      expiring_fields: expiringFields === true ? 'true' : undefined,
-      long_keys: longKeys === true ? 'true' : undefined,
-      queued: queued === true ? 'true' : undefined,
-    };
-    const path = `/admin/backup${query({ keyspace, since, history, moving: moving?.toString(), ...reads })}`;
+    checkOptions('openBackup', options, [...CALL, 'history', 'moving', 'queued', 'since']);
+    const { history, moving, queued, since, ...call } = options;
+    const flags = { moving: moving?.toString(), queued: queued === true ? 'true' : undefined, ...ALL_DATA };
+    const path = `/admin/backup${query({ keyspace, since, history, ...flags })}`;
     return await this.requests.open(path, { timeoutMs: CHECKPOINT_MS, ...call });
-  }
-
-  /** Tells whether a backup of a keyspace, or of one partition (`orders/3`), would hold a collection. */
-  async holdsCollections(keyspace: string, options: CallOptions = {}): Promise<boolean> {
-    checkOptions('holdsCollections', options, CALL);
-    return (await this.backupContents(keyspace, options)).collections;
-  }
-
-  /** Returns the kinds of data in a keyspace or partition that decide the format of its backup. */
-  async backupContents(
-    keyspace: string,
-    options: CallOptions = {},
-  ): Promise<{ readonly collections: boolean; readonly expiringFields: boolean; readonly longKeys: boolean }> {
-    checkOptions('backupContents', options, CALL);
-    const path = `/admin/backup/collections${query({ keyspace })}`;
-    const answer = await json(await this.requests.open(path, { timeoutMs: CHECKPOINT_MS, ...options }));
-    const { collections, expiring_fields: expiringFields, long_keys: longKeys } = answer as Body;
-    return { collections: collections === true, expiringFields: expiringFields === true, longKeys: longKeys === true };
   }
 
   /** Reports the MOVE commands out of a keyspace, or out of one partition (src/transfer/backup/FORMAT.md#moves). */
@@ -348,19 +302,10 @@ export class AdminClient {
   async setBound(name: string, change: BoundOptions, options: CallOptions = {}): Promise<KeyspaceView> {
     checkOptions('setBound', options, CALL);
     const { boundScripts, eviction, maxBytes } = change;
-    if ((eviction ?? boundScripts) !== undefined) await this.#requireAlterations(options);
     const keyspace = /^\d+$/.test(name) ? await this.#nameOfDatabase(name, options) : name;
     const path = `/admin/keyspaces/${percentEncode(toBytes(keyspace))}/bound`;
     const body = { max_bytes: maxBytes, eviction, bound_scripts: boundScripts };
     return (await this.#change('PUT', path, body, { timeoutMs: CREATE_MS, ...options })) as unknown as KeyspaceView;
-  }
-
-  /** A replica of 0.5 would ignore the policy, and evict down to the new bound by the old one. */
-  async #requireAlterations(options: CallOptions): Promise<void> {
-    const { current = 0, supported = 0, waits_for: waitsFor = [] } = (await this.status(options)).feature_level ?? {};
-    if ((waitsFor.length > 0 ? current : supported) >= RELEASE_0_6.level) return;
-    const detail = `This change needs feature level ${RELEASE_0_6.level}, and the cluster is at ${current}: upgrade all replicas`;
-    throw new KvorumError('unsupported_operation', detail);
   }
 
   /** The keyspace of a database, written or not. A keyspace that is named like the number goes first. */
@@ -606,7 +551,7 @@ export class AdminClient {
     return (await this.#change('DELETE', `${userPath(name)}/grants`, { ...grant }, options)) as unknown as UserView;
   }
 
-  /** Denies a user a command despite its grants: `flush`, `dangerous`, or one command of those. Needs Kvorum 0.9. */
+  /** Denies a user a command despite its grants: `flush`, `dangerous`, or one command of those. */
   async deny(name: string, command: string, options: CallOptions = {}): Promise<UserView> {
     checkOptions('deny', options, CALL);
     return (await this.#change('PUT', deniedPath(name, command), {}, options)) as unknown as UserView;

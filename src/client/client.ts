@@ -121,7 +121,7 @@ export interface ScanResult<Item = GetResult> {
   /** The revision at which the page was read. */
   readonly revision: number;
   /**
-   * The `after` value for a watch that continues from this page. Null in leaderless keyspaces and from older replicas.
+   * The `after` value for a watch that continues from this page. Null in leaderless keyspaces.
    */
   readonly position: string | null;
 }
@@ -331,7 +331,7 @@ export class KvorumClient extends AdminClient implements Disposable {
     const stored = this.#keyPrefix.key(key);
     const body = { by: String(by), ...writeBody(options) };
     const request = write('POST', `${this.#path(stored)}/incr${levelOf(options)}`, body, options);
-    const answer = await this.#callSince03('incr', { ...request, keys: [stored], isOnce: true }, options);
+    const answer = await this.requests.call({ ...request, keys: [stored], isOnce: true }, options);
     const sum = String(answer['value']);
     if (typeof by === 'bigint') return BigInt(sum);
     if (Number.isSafeInteger(Number(sum))) return Number(sum);
@@ -357,7 +357,7 @@ export class KvorumClient extends AdminClient implements Disposable {
     checkOptions(call, options, READ);
     const stored = this.#keyPrefix.key(key);
     const request = write('POST', `${this.#path(stored)}/${call}${levelOf(options)}`, body, options);
-    const answer = this.#callSince03(call, { ...request, keys: [stored], isUnnamed: true }, options);
+    const answer = this.requests.call({ ...request, keys: [stored], isUnnamed: true }, options);
     return (await nullWhenAbsent(answer)) !== null;
   }
 
@@ -376,9 +376,7 @@ export class KvorumClient extends AdminClient implements Disposable {
     const { consistency, cursor, limit } = options;
     const stored = this.#keyPrefix.key(key);
     const request = read('GET', `${this.#path(stored)}/elements${query({ limit, cursor, consistency })}`, consistency);
-    const body = await nullWhenAbsent(
-      this.#callWithCollections('scanElements', { ...request, keys: [stored] }, options),
-    );
+    const body = await nullWhenAbsent(this.requests.call({ ...request, keys: [stored] }, options));
     return body === null ? null : toElementPage(this.#keyPrefix.strip(body));
   }
 
@@ -416,7 +414,7 @@ export class KvorumClient extends AdminClient implements Disposable {
     return replies.map(toReplyOrError);
   }
 
-  /** Like `commands`, if `condition` holds; otherwise nothing runs, and the result is null. Needs replicas of 0.5. */
+  /** Like `commands`, if `condition` holds; otherwise nothing runs, and the result is null. */
   async commandsIf(
     condition: TxnCondition,
     commands: readonly Command[],
@@ -444,7 +442,7 @@ export class KvorumClient extends AdminClient implements Disposable {
     const request: ClusterRequest = readOnly
       ? { ...read('POST', path, consistency), body: { ...body, read_only: true } }
       : { ...write('POST', path, body, {}), isUnnamed: true, isOnce: true };
-    return this.#callWithCollections(call, request, options);
+    return this.requests.call(request, options);
   }
 
   /** Reads one page of keys in byte order. A page is empty only at the end. */
@@ -478,10 +476,8 @@ export class KvorumClient extends AdminClient implements Disposable {
     const { consistency, cursor, limit, reverse = false } = options;
     const flags = { reverse: flag(reverse), keys_only: flag(keysOnly) };
     const asked = query({ ...this.#keyPrefix.range(options), limit, cursor, consistency, ...flags });
-    // At /kv an older replica would ignore both flags, which is harmless only for `keys_only`.
-    const { items, next_cursor, position, revision } = await (reverse
-      ? this.#callSince03('A reverse listing', read('GET', `${this.#root}/range${asked}`, consistency), options)
-      : this.requests.call({ ...read('GET', `${this.#root}/kv${asked}`, consistency), headers }, options));
+    const request = { ...read('GET', `${this.#root}/kv${asked}`, consistency), headers };
+    const { items, next_cursor, position, revision } = await this.requests.call(request, options);
     if (!Array.isArray(items)) throw notKvorum(this.requests.base, 'a page without items');
     return {
       items: items as readonly Body[],
@@ -511,7 +507,7 @@ export class KvorumClient extends AdminClient implements Disposable {
     checkOptions('count', options, RANGE);
     const request = (asked: string): ClusterRequest =>
       read('GET', `${this.#root}/range/count${asked}`, options.consistency);
-    return await this.#walk('count', request, 'count', options);
+    return await this.#walk(request, 'count', options);
   }
 
   /**
@@ -547,12 +543,11 @@ export class KvorumClient extends AdminClient implements Disposable {
       ...write('DELETE', `${this.#root}/range${asked}${all}`, {}, options),
       isUnnamed: true,
     });
-    return this.#walk('deleteRange', request, 'deleted', options);
+    return this.#walk(request, 'deleted', options);
   }
 
   /** Repeats a request for a range with each cursor, and adds up the `member` of the responses. */
   async #walk(
-    call: string,
     requestFor: (query: string) => ClusterRequest,
     member: 'count' | 'deleted',
     options: CountOptions,
@@ -562,7 +557,7 @@ export class KvorumClient extends AdminClient implements Disposable {
     const maxMs = Math.min(Math.ceil(timeoutMs * WALK_SHARE), WALK_MS_MAX);
     let total = 0;
     for (let cursor: string | undefined; ;) {
-      const answer = await this.#callSince03(call, requestFor(query({ ...shared, cursor, max_ms: maxMs })), options);
+      const answer = await this.requests.call(requestFor(query({ ...shared, cursor, max_ms: maxMs })), options);
       const { [member]: keys, next_cursor: next } = answer;
       if (typeof keys !== 'number') throw notKvorum(this.requests.base, 'no number of keys');
       total += keys;
@@ -687,24 +682,6 @@ export class KvorumClient extends AdminClient implements Disposable {
 
   #item(body: Body): GetResult {
     return toItem(this.#keyPrefix.strip(body));
-  }
-
-  #callSince03(call: string, request: ClusterRequest, options: CallOptions): Promise<Body> {
-    return this.#callNewer(`${call} needs Kvorum 0.3 or newer`, request, options);
-  }
-
-  #callWithCollections(call: string, request: ClusterRequest, options: CallOptions): Promise<Body> {
-    return this.#callNewer(`${call} needs a version of Kvorum with collections`, request, options);
-  }
-
-  /** Sends a request to a route that older replicas lack, and explains their refusal. */
-  async #callNewer(needs: string, request: ClusterRequest, options: CallOptions): Promise<Body> {
-    try {
-      return await this.requests.call(request, options);
-    } catch (error) {
-      if (!(error instanceof KvorumError) || error.code !== 'route_not_found') throw error;
-      throw new KvorumError('unsupported_operation', `${needs}: upgrade the replicas`, { cause: error });
-    }
   }
 }
 

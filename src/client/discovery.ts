@@ -91,7 +91,7 @@ export class Discovery {
       this.#engine = own?.engine ?? this.#engine;
       // A removed replica goes on answering, with an outdated list of members. So does one that reaches no partition's leader.
       const unserved = `keyspace ${own?.keyspace}`;
-      const isLeaving = document.not_ready?.some(({ name }) => SENDING_AWAY.has(name) || name === unserved) === true;
+      const isLeaving = document.not_ready.some(({ name }) => SENDING_AWAY.has(name) || name === unserved);
       endpoint.isLeaving = isLeaving && this.#endpoints.hasOtherThan(endpoint);
       if (endpoint.isLeaving) return endpoint.failed(performance.now());
       endpoint.succeeded(servedBy);

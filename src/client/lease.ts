@@ -5,6 +5,7 @@ import { TIME_DRIFT_MAX } from '../base/time-drift.js';
 import { toBytes, type Bytes } from './bytes.js';
 import {
   backoffMs,
+  isEarly,
   isTransient,
   type LeaseRequest,
   type LockContext,
@@ -22,9 +23,6 @@ const RENEWAL_MS_MAX = 5000;
 const ATTEMPT_MS_MAX = 10_000;
 /** The timeout of a renewal for a lease that is lost, at least: two attempts at different replicas. */
 const LOST_ATTEMPT_MS_MIN = 1000;
-
-/** The clients that have created a lease. Their cluster has the feature level, even if a replica that starts does not know that yet. */
-const leasing = new WeakSet<LockContext>();
 
 interface LossDetails {
   readonly cause?: unknown;
@@ -51,7 +49,7 @@ export class Lease implements HeldLease, AsyncDisposable {
   readonly valueBytes: number;
   readonly #context: LockContext;
   readonly #options: LeaseOptions;
-  /** Null for a lock in a cluster without queued leases, which `put` creates and renews. */
+  /** Null for an election whose value is too large for a queued lease, which `put` creates and renews. */
   #request: LeaseRequest | null;
   /** When the first request that may have created the key was sent; null if there is none. */
   #unsettledMs: number | null = null;
@@ -161,10 +159,9 @@ export class Lease implements HeldLease, AsyncDisposable {
       if (this.#revision === null) await this.#lease(this.#request);
       return await this.#confirm();
     } catch (error) {
-      const isRefused = isKvorumError(error) && error.code === 'unsupported_operation';
-      if ('key' in place && isRefused && leasing.has(this.#context)) throw new KvorumError('busy', error.message);
-      if ('key' in place || this.#isOver || !isKvorumError(error) || error.spec.retry !== 'never') throw error;
-      // An older cluster refuses the request. Any other refusal is repeated for the put, in the words of all releases.
+      if (!isKvorumError(error)) throw error;
+      if (isEarly(error)) throw new KvorumError('busy', error.message);
+      if ('key' in place || this.#isOver || error.code !== 'value_too_large') throw error;
       this.#request = null;
       this.key = place.prefix + this.#context.uniqueName();
       return await this.#put();
@@ -180,7 +177,6 @@ export class Lease implements HeldLease, AsyncDisposable {
     };
     try {
       const { history, result, revision } = await store.lease(request, onSending);
-      leasing.add(this.#context);
       this.#history = history;
       this.#hasReplaced = result === 'replaced';
       if (request.isQueued) this.key = queuedKey(request.key as string, revision);

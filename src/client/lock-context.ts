@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { systemClock, type Clock } from '../base/clock.js';
 import { elapsedMsOf } from '../base/suspensions.js';
-import { isKvorumError } from '../base/errors/error.js';
+import { isKvorumError, type KvorumError } from '../base/errors/error.js';
 import { backgroundScheduler, systemScheduler, type Scheduler } from '../base/scheduler.js';
 import { unlessAborted } from './abort.js';
 import type { Bytes } from './bytes.js';
@@ -42,7 +42,7 @@ export interface InHistory {
   readonly history?: string | undefined;
 }
 
-/** A lease that was created. Replicas of 0.8 name no history. */
+/** A lease that was created. */
 export interface Leased extends InHistory {
   readonly revision: number;
   /** `replaced` if the key existed. */
@@ -61,7 +61,7 @@ export type RenewalResult = 'renewed' | 'gone' | 'unknown';
 /** The calls that leases use, none of which waits behind the client's other calls. They fail with a KvorumError. */
 export interface LockStore {
   /**
-   * Creates a lease, from feature level 7. Calls with the same `request` object take effect once. `onSending` ends the
+   * Creates a lease. Calls with the same `request` object take effect once. `onSending` ends the
    * wait behind other leases, and may throw to withdraw the call.
    */
   lease(request: LeaseRequest, onSending: () => void): Promise<Leased>;
@@ -69,7 +69,7 @@ export interface LockStore {
   renew(renewals: readonly Renewal[], timeoutMs: number): Promise<readonly RenewalResult[]>;
   /** The bytes that a key takes in a request. */
   keyBytes(key: Bytes): number;
-  /** Writes the lease of a lock as every release accepts it, with the lock mark. */
+  /** Writes the key of a lock with the lock mark and a condition. */
   put(
     key: string,
     value: Bytes,
@@ -137,8 +137,7 @@ export function systemLockContext(
     clock: { monotonicMs: elapsedMsOf(systemClock) },
     scheduler: systemScheduler,
     background: backgroundScheduler,
-    // A cache of 0.5 knows a lease only by its key: twelve such characters, which the capital keeps from being a word.
-    uniqueName: () => `K${randomBytes(9).toString('base64url').slice(1)}`,
+    uniqueName: () => randomBytes(9).toString('base64url'),
     hadContact: () => requests.hadContact,
   };
 }
@@ -148,6 +147,11 @@ export function isTransient(context: LockContext, error: unknown): boolean {
   if (!isKvorumError(error) || error.code === 'internal') return false;
   if (error.code === 'cannot_connect') return context.hadContact();
   return error.spec.retry !== 'never';
+}
+
+/** Whether a lease was refused by a replica of 0.9 that has started empty, and has yet to learn the feature level. */
+export function isEarly(error: KvorumError): boolean {
+  return error.code === 'unsupported_operation';
 }
 
 /** The exponential backoff after `failures` consecutive failures. */

@@ -1,6 +1,6 @@
 /**
  * The queue of a lock: the keys under its prefix, in the order of their tokens. Queued keys sort in that order, so one
- * read finds a neighbour. The random keys of clients before 0.8 sort before them, and are listed.
+ * read finds a neighbour. The random keys of elections with large values sort before them, and are listed.
  */
 import { QUEUED_DIGITS, QUEUED_MARK } from '../base/queued-key.js';
 import { Scope } from './abort.js';

@@ -1,6 +1,5 @@
 import { Buffer } from 'node:buffer';
 import { KvorumError, isKvorumError } from '../base/errors/error.js';
-import { performance } from '../base/timers.js';
 import { toWriteResult } from './answers.js';
 import { bytesMember, percentEncode, toBytes, type Bytes } from './bytes.js';
 import { CallSlots, type Session, type WriterId } from './call-slots.js';
@@ -19,8 +18,6 @@ import { FORGOTTEN } from './retry-policy.js';
 
 /** The leases that are created at once. They leave half of their lane to the waiters whose turn it is. */
 const CREATIONS_MAX = 128;
-/** For how long locks are taken as in earlier releases once the cluster has refused a queued lease. */
-const UNSUPPORTED_MS = 2000;
 
 /** The client's ordinary calls, which pass the options LANE and HISTORY on. `put` adds the lock mark. */
 type Calls = Pick<LockStore, 'delete' | 'entries' | 'get' | 'mget' | 'put' | 'watch'>;
@@ -40,7 +37,6 @@ export class HttpLockStore implements LockStore {
   readonly #creations = new CallSlots(CREATIONS_MAX);
   /** The sessions of the creations whose outcome is unknown. */
   readonly #unsettled = new WeakMap<LeaseRequest, Session>();
-  #refusal: { readonly error: KvorumError; readonly untilMs: number } | null = null;
 
   constructor(options: HttpLockStoreOptions) {
     this.#options = options;
@@ -49,8 +45,6 @@ export class HttpLockStore implements LockStore {
   async lease(request: LeaseRequest, onSending: () => void): Promise<Leased> {
     const writer = await this.#creations.take(this.#options.timeoutMs, undefined);
     try {
-      if (request.isQueued && this.#refusal !== null && performance.now() < this.#refusal.untilMs)
-        throw this.#refusal.error;
       onSending();
       return await this.#create(request, writer).catch((error: unknown) => {
         if (!isKvorumError(error) || !FORGOTTEN.has(error.code)) throw error;
@@ -83,26 +77,11 @@ export class HttpLockStore implements LockStore {
         this.#unsettled.set(request, session);
         writer.renew();
       }
-      if (error.code !== 'route_not_found' && error.code !== 'unsupported_operation') throw error;
-      if (error.code === 'route_not_found' && key.includes('/') && (await this.#hasLeaseRoutes(request.key))) {
-        const detail =
-          'A proxy has decoded the %2F of a slash in the key. It must pass paths unchanged: in nginx, use proxy_pass without a final slash';
-        throw new KvorumError('route_not_found', detail, { cause: error });
-      }
-      const detail = 'register needs Kvorum 0.8 or newer: upgrade the replicas';
-      const refusal =
-        error.code === 'route_not_found' ? new KvorumError('unsupported_operation', detail, { cause: error }) : error;
-      this.#refusal = { error: refusal, untilMs: performance.now() + UNSUPPORTED_MS };
-      throw refusal;
+      if (error.code !== 'route_not_found' || !key.includes('/')) throw error;
+      const detail =
+        'A proxy has decoded the %2F of a slash in the key. It must pass paths unchanged: in nginx, use proxy_pass without a final slash';
+      throw new KvorumError('route_not_found', detail, { cause: error });
     }
-  }
-
-  /** Asks by renewing a key with a revision that none has. */
-  #hasLeaseRoutes(key: Bytes): Promise<boolean> {
-    return this.renew([{ key, revision: Number.MAX_SAFE_INTEGER, ttlMs: 1 }], this.#options.timeoutMs).then(
-      () => true,
-      () => false,
-    );
   }
 
   async renew(renewals: readonly Renewal[], timeoutMs: number): Promise<readonly RenewalResult[]> {

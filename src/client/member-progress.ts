@@ -32,7 +32,7 @@ export function hasLeft(view: MembersView, id: string | undefined): boolean {
 }
 
 /** The recorded successors of `ids` that are no members yet. */
-export function awaitedSuccessors({ changes = [], members }: MembersView, ids: readonly string[]): readonly string[] {
+export function awaitedSuccessors({ changes, members }: MembersView, ids: readonly string[]): readonly string[] {
   return changes
     .flatMap(({ id, replaced_by: successor }) => (ids.includes(id) ? (successor ?? []) : []))
     .filter((successor) => !members.some(({ id }) => id === successor));
@@ -56,11 +56,7 @@ function knowsEveryChange(view: MembersView): boolean {
 
 /** Whether the view is current, and its replica is neither joining nor leaving: a leaving replica may never hear that it has left. */
 function isReliable(view: MembersView): boolean {
-  return (
-    knowsEveryChange(view) &&
-    !isRemovedSomewhere(view, view.id) &&
-    view.changes?.some(({ id }) => id === view.id) !== true
-  );
+  return knowsEveryChange(view) && !isRemovedSomewhere(view, view.id) && !view.changes.some(({ id }) => id === view.id);
 }
 
 /** Ranks a view, with 0 as the best. During an election no view is reliable, and a member's still beats that of a removed replica. */
@@ -94,7 +90,7 @@ export async function settled(ask: Ask, options: MemberWaitOptions, ids?: readon
   }
 }
 
-function changesOf({ changes = [] }: MembersView, ids: readonly string[] | undefined): readonly MemberChange[] {
+function changesOf({ changes }: MembersView, ids: readonly string[] | undefined): readonly MemberChange[] {
   return changes.filter(({ id }) => ids?.includes(id) ?? true);
 }
 
@@ -134,7 +130,7 @@ async function reached(ask: Ask, goal: Goal, options: MemberWaitOptions, endMs: 
       if (toKvorumError(error).code === 'change_pending') throw error;
       return null;
     });
-    if (view?.changes === undefined) return null;
+    if (view === null) return null;
     if (isReached(view, goal)) return view;
     if (performance.now() >= lagEndMs) return null;
     await sleep(POLL_MS, options.signal).catch(() => undefined);

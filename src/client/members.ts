@@ -5,11 +5,11 @@ export interface MembersView {
   /** The responding replica, and the name of its cluster. */
   readonly id?: string;
   readonly cluster?: string;
-  /** The replicas that are joining or leaving. Replicas up to 0.5 omit the field. */
-  readonly changes?: readonly MemberChange[];
-  /** The unfinished partition moves, such as those to a new voter. Only `members` and `waitForMembers` report them, from 0.6 on. */
+  /** The replicas that are joining or leaving. */
+  readonly changes: readonly MemberChange[];
+  /** The unfinished partition moves, such as those to a new voter. Only `members` and `waitForMembers` report them. */
   readonly moves?: number;
-  /** False while `changes` may lack a recorded change. Only `members` and `waitForMembers` report it, from 0.7 on. */
+  /** False while `changes` may lack a recorded change. Only `members` and `waitForMembers` report it. */
   readonly caught_up?: boolean;
   readonly members: readonly MemberView[];
   /** The leader-based keyspaces. */

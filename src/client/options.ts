@@ -73,9 +73,6 @@ const ANY: Kind = { wanted: 'anything', fits: () => true };
 const KINDS = {
   after: TEXT,
   all: FLAG,
-  collections: FLAG,
-  expiringFields: FLAG,
-  longKeys: FLAG,
   moving: FLAG,
   importing: FLAG,
   missing: FLAG,

@@ -63,7 +63,7 @@ export interface SessionAnswer {
  */
 export class SessionTokens {
   #tables: Table[] = [];
-  /** Tokens of older replicas, which name no layout. They go with every request until a response has merged them. */
+  /** Tokens that name no layout, or several, as joined ones do. They go with every request until a response has merged them. */
   readonly #loose = new Map<string, Token>();
   /** The last time that a replica could not put everything into a token. */
   #unlisted: Sighting | null = null;

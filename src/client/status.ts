@@ -9,44 +9,44 @@ export interface Status extends Readonly<Record<string, unknown>> {
   readonly version: string;
   readonly uptime_ms: number;
   readonly ready: boolean;
-  /** The failing readiness checks. Older replicas omit the field. */
-  readonly not_ready?: readonly { readonly name: string; readonly detail: string }[];
+  /** The failing readiness checks. */
+  readonly not_ready: readonly { readonly name: string; readonly detail: string }[];
   readonly draining: boolean;
-  /** Problems that do not stop the replica from serving. Older replicas omit the field. */
-  readonly warnings?: readonly { readonly name: string; readonly detail: string; readonly peer?: string }[];
-  /** The replica's wall clock in Unix milliseconds. Older replicas omit the field. */
-  readonly time_ms?: number;
-  /** The cluster time, by which keys expire. Older replicas omit the field. */
-  readonly cluster_time_ms?: number;
-  /** The feature level; null without raft and semisync keyspaces. Older replicas omit the field. */
-  readonly feature_level?: FeatureLevelStatus | null;
+  /** Problems that do not stop the replica from serving. */
+  readonly warnings: readonly { readonly name: string; readonly detail: string; readonly peer?: string }[];
+  /** The replica's wall clock in Unix milliseconds. */
+  readonly time_ms: number;
+  /** The cluster time, by which keys expire. */
+  readonly cluster_time_ms: number;
+  /** The feature level; null without raft and semisync keyspaces. */
+  readonly feature_level: FeatureLevelStatus | null;
   /** The keyspaces, the default one first. */
   readonly keyspaces: readonly KeyspaceStatus[];
-  /** The archives, each with the time up to which it restores the cluster. Older replicas omit the field. */
-  readonly archives?: readonly {
+  /** The archives, each with the time up to which it restores the cluster. */
+  readonly archives: readonly {
     readonly target: string;
     readonly restorable_to_ms: number | null;
     readonly lag_ms: number;
     readonly is_running: boolean;
     readonly trouble: string | null;
   }[];
-  /** The splits in progress. Older replicas omit the field. */
-  readonly splits?: readonly SplitStatus[];
-  /** The replicas that are joining or leaving. Older replicas omit the field. */
-  readonly member_changes?: readonly MemberChange[];
-  /** The announced stops, with their end in Unix milliseconds. Older replicas omit the field. */
-  readonly downtimes?: readonly { readonly replica: string; readonly until_ms: number }[];
-  /** The replicas that have been unreachable for `repair.deadAfterMs`. Older replicas omit the field. */
-  readonly dead_replicas?: readonly DeadReplicaStatus[];
-  /** The disconnected members that hold back tombstone collection. Older replicas omit the field. */
-  readonly tombstones_held?: readonly {
+  /** The splits in progress. */
+  readonly splits: readonly SplitStatus[];
+  /** The replicas that are joining or leaving. */
+  readonly member_changes: readonly MemberChange[];
+  /** The announced stops, with their end in Unix milliseconds. */
+  readonly downtimes: readonly { readonly replica: string; readonly until_ms: number }[];
+  /** The replicas that have been unreachable for `repair.deadAfterMs`. */
+  readonly dead_replicas: readonly DeadReplicaStatus[];
+  /** The disconnected members that hold back tombstone collection. */
+  readonly tombstones_held: readonly {
     readonly replica: string;
     readonly keyspaces: readonly string[];
     /** The remedy that releases the tombstones if the member is gone for good. */
     readonly remedy: string;
   }[];
-  /** The reachable keyspaces that refuse writes for lack of followers. Older replicas omit the field. */
-  readonly without_write_quorum?: readonly { readonly keyspace: string; readonly detail: string }[];
+  /** The reachable keyspaces that refuse writes for lack of followers. */
+  readonly without_write_quorum: readonly { readonly keyspace: string; readonly detail: string }[];
   readonly replicas: readonly {
     readonly id: string;
     readonly region: string | null;
@@ -130,7 +130,7 @@ export interface CertificateView {
 /** A keyspace in GET /admin/keyspaces. */
 export interface KeyspaceView {
   readonly keyspace: string;
-  /** The Redis database number. Older replicas omit the field. */
+  /** The Redis database number; absent if the keyspace has none. */
   readonly database?: number;
   /** Set if the option `database` has chosen the number, and not the keyspace's position. */
   readonly database_stated?: true;
@@ -140,11 +140,11 @@ export interface KeyspaceView {
   readonly created: boolean;
   /** Whether this keyspace serves requests that name none. */
   readonly default: boolean;
-  /** The maximum key and value sizes. Older replicas omit the field. */
-  readonly limits?: { readonly key_bytes: number; readonly value_bytes: number };
-  /** The keyspace keeps concurrent values of a key side by side; absent in answers of older replicas. */
-  readonly siblings?: boolean;
-  /** The policy in effect in a `lww` or `causal` keyspace. Older replicas omit the field. */
+  /** The maximum key and value sizes. */
+  readonly limits: { readonly key_bytes: number; readonly value_bytes: number };
+  /** Whether the keyspace keeps concurrent values of a key side by side. */
+  readonly siblings: boolean;
+  /** The policy in effect in a `lww` or `causal` keyspace. */
   readonly conflicts?: 'lww' | 'siblings' | 'merge';
   /** The option `eviction`; absent if `maxmemory-policy` applies. */
   readonly eviction?: string;
@@ -152,7 +152,7 @@ export interface KeyspaceView {
   readonly max_bytes?: number;
   /** The option `boundScripts`; absent if true without `eviction`. */
   readonly bound_scripts?: boolean;
-  /** The bound in force, from these options or from `maxmemory`. Absent without one, and before 0.6. */
+  /** The bound in force, from these options or from `maxmemory`. Absent without one. */
   readonly bound?: BoundView;
   /**
    * The id of this creation of the keyspace, unique across clusters. Null or absent if the replica does not know it.

@@ -2,7 +2,7 @@ import { performance } from '../base/timers.js';
 import { CallError, type Answer, type Call, type Upgraded } from './http.js';
 import type { MultiplexedConnection } from './multiplexed-connection.js';
 
-/** The time for which no upgrade is asked for after a refusal: an older replica, or a proxy. */
+/** The time for which no upgrade is asked for after a refusal, as by a proxy. */
 const REFUSED_MS = 60_000;
 /** The same after an upgrade whose connection broke, or which a replica had no room for. */
 const BROKEN_MS = 1000;

@@ -51,18 +51,11 @@ export function partsAfter(id: string | undefined, named: Named): Part[] {
   return end === (partition + 1) / partitions ? parts : whole;
 }
 
-/** The partitions that a redirect or a `crosses_partitions` names; null from replicas before 0.8. */
+/** The partitions that a redirect or a `crosses_partitions` names; null for any other problem. */
 export function rangesIn(document: KvorumError['extra'] | null): readonly Range[] | null {
   const { partitions, watched } = document ?? {};
   if (typeof partitions !== 'number' || !Array.isArray(watched)) return null;
   return watched.map((partition) => ({ partition: Number(partition), partitions }));
-}
-
-/** The two halves of a part, for replicas that do not name its partitions; none if the part's range is unknown. */
-export function halvesOf({ range }: Part, named: Named): readonly Range[] {
-  const { partition = 0, partitions = named.partition === undefined ? 1 : null } = range ?? named;
-  if (partitions === null) return [];
-  return [0, 1].map((half) => ({ partition: 2 * partition + half, partitions: 2 * partitions }));
 }
 
 /** Whether an id is from within the initial state, and so ends with the first key that is still to be sent. */

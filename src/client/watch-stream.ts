@@ -39,8 +39,6 @@ export class WatchStream {
   #reading: ((events: readonly StreamEvent[] | null) => void) | null = null;
   #opening: AbortController | null = null;
   #isClosed = false;
-  /** The number of replicas that were too old for the `state` option. */
-  #older = 0;
   /** The replica that has ended the last connection for lack of history, which is asked last. */
   #compactedAt: Endpoint | null = null;
 
@@ -161,17 +159,13 @@ export class WatchStream {
   async #awaitStart(): Promise<KvorumError | null> {
     const events = await new Promise<readonly StreamEvent[] | null>((resolve) => this.read(resolve));
     const [first] = events ?? [];
-    // A replica of an older version ignores `state`, and would send changes only.
-    const isOlder = this.#options.state && first?.name === 'progress' && dataOf(first)?.['synced'] !== false;
-    if (first !== undefined && first.name !== 'end' && !isOlder) {
+    if (first !== undefined && first.name !== 'end') {
       this.#first = events;
       return null;
     }
     this.#text?.close();
     if (first?.name === 'end') return this.#problem(first);
-    if (!isOlder) return new KvorumError('watch_ended', 'The connection broke before the watch had begun');
-    const code = ++this.#older < this.#requests.replicas ? 'watch_ended' : 'unsupported_operation';
-    return new KvorumError(code, 'A watch with state needs a newer version of Kvorum: upgrade the replicas');
+    return new KvorumError('watch_ended', 'The connection broke before the watch had begun');
   }
 
   /** Passes the next events, at once or when there are some; null once the connection has broken. */

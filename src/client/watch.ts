@@ -4,7 +4,7 @@ import { toItem, type Body, type GetResult } from './answers.js';
 import type { Bytes } from './bytes.js';
 import type { StreamEvent } from './event-stream.js';
 import type { KeyPrefix } from './key-prefix.js';
-import { halvesOf, idOf, isWithinState, partsAfter, rangesIn, type Named, type Part } from './watch-parts.js';
+import { idOf, isWithinState, partsAfter, rangesIn, type Named, type Part } from './watch-parts.js';
 import { WatchStream } from './watch-stream.js';
 import type { WatchTransport } from './watch-transport.js';
 
@@ -196,7 +196,7 @@ export class Watch implements AsyncIterableIterator<WatchEvent>, AsyncDisposable
       return true;
     } catch (error) {
       if (!isKvorumError(error) || error.code !== 'crosses_partitions') throw error;
-      const ranges = rangesIn(error.extra) ?? halvesOf(part, this.#start.named);
+      const ranges = rangesIn(error.extra) ?? [];
       const parts = ranges.map((range) => ({ range, id: part.id }));
       if (parts.length < 2) throw error;
       this.#streams.delete(stream);

@@ -74,7 +74,7 @@ export function findingsOf(examined: readonly Examined[]): readonly Finding[] {
 export function faultsAmong(findings: readonly Finding[], examined: readonly Examined[]): readonly Finding[] {
   const awaited = awaitedReplicas(examined);
   const replaced = statusesOf(examined)
-    .flatMap(({ member_changes: changes = [] }) => changes)
+    .flatMap(({ member_changes: changes }) => changes)
     .flatMap(({ id, replaced_by: successor }) => (successor !== null && awaited.has(successor) ? id : []));
   return findings.filter(({ finding, replica }) =>
     finding === 'member_joining' ? !awaited.has(replica) : finding !== 'member_leaving' || !replaced.includes(replica),
@@ -85,7 +85,7 @@ export function faultsAmong(findings: readonly Finding[], examined: readonly Exa
 function awaitedReplicas(examined: readonly Examined[]): ReadonlySet<string> {
   const statuses = statusesOf(examined);
   const linked = statuses.flatMap(({ links }) => links.flatMap(({ connected, peer }) => (connected ? peer : [])));
-  const changes = statuses.flatMap(({ member_changes: own = [] }) => own);
+  const changes = statuses.flatMap(({ member_changes: own }) => own);
   return new Set(
     changes.flatMap(({ blocked, id, state }) => (state === 'joining' && !blocked && !linked.includes(id) ? id : [])),
   );
@@ -151,7 +151,7 @@ function ofReplica({ id, node, status }: Examined, down: ReadonlySet<string>): F
       : `Does it run, and can this machine reach ${node}?`;
     return [{ replica: id, finding: 'no_answer', detail: `${status}. ${question}` }];
   }
-  const { not_ready: failed = [], warnings = [] } = status;
+  const { not_ready: failed, warnings } = status;
   const own = warnings.filter(({ name, peer }) => peer === undefined || !down.has(peer) || OF_CLUSTER.includes(name));
   return [
     ...failed.map(({ detail, name }) => ({ replica: id, finding: `not_ready: ${name}`, detail })),
@@ -168,16 +168,16 @@ const STAY_REASONS: Readonly<Record<DeadReplicaStatus['staying'][number]['reason
 
 /** The membership changes, the announced stops and the dead replicas that one replica knows of. */
 export function absencesOf(status: Pick<Status, 'dead_replicas' | 'downtimes' | 'member_changes'>): Finding[] {
-  const changes = (status.member_changes ?? []).map((change) => ({
+  const changes = status.member_changes.map((change) => ({
     replica: change.id,
     finding: change.blocked ? 'member_change_blocked' : `member_${change.state}`,
     detail: describeChange(change),
   }));
-  const announced = (status.downtimes ?? []).map(({ replica, until_ms: untilMs }) => {
+  const announced = status.downtimes.map(({ replica, until_ms: untilMs }) => {
     const detail = `it keeps its partitions until ${new Date(untilMs).toISOString()}; kvorum member downtime ${replica} --minutes 0 ends that`;
     return { replica, finding: 'downtime_announced', detail };
   });
-  const dead = (status.dead_replicas ?? []).map(({ moving, replica, staying }) => {
+  const dead = status.dead_replicas.map(({ moving, replica, staying }) => {
     const parts = [
       ...(moving === 0 ? [] : [`partitions that are being copied elsewhere: ${moving} (kvorum rebalance --status)`]),
       ...staying.map(
@@ -194,15 +194,13 @@ export function absencesOf(status: Pick<Status, 'dead_replicas' | 'downtimes' | 
 /** Reports the absences as the replica with the most links sees them, since an isolated one has outdated metadata. */
 function absences(answered: readonly Answered[]): Finding[] {
   const linksOf = ({ status }: Answered): number => status.links.filter(({ connected }) => connected).length;
-  const [best] = answered
-    .filter(({ status }) => status.downtimes !== undefined)
-    .sort((one, other) => linksOf(other) - linksOf(one));
+  const [best] = answered.toSorted((one, other) => linksOf(other) - linksOf(one));
   return best === undefined ? [] : absencesOf(best.status);
 }
 
 /** Reports each member that is down and holds back the collection of tombstones. */
 function tombstones(answered: readonly Answered[], down: ReadonlySet<string>): Finding[] {
-  const all = answered.flatMap(({ status }) => status.tombstones_held ?? []);
+  const all = answered.flatMap(({ status }) => status.tombstones_held);
   return [...down].flatMap((replica) => {
     const held = all.filter((each) => each.replica === replica);
     if (held[0] === undefined) return [];
@@ -218,7 +216,7 @@ function tombstones(answered: readonly Answered[], down: ReadonlySet<string>): F
 function writeQuorums(answered: readonly Answered[]): Finding[] {
   const found = new Map<string, string>();
   for (const { id, status } of answered) {
-    for (const { detail, keyspace } of status.without_write_quorum ?? []) {
+    for (const { detail, keyspace } of status.without_write_quorum) {
       const { leader, leaders = {} } = status.keyspaces.find((each) => each.keyspace === keyspace) ?? {};
       if ((leader === id || id in leaders) && !found.has(keyspace)) found.set(keyspace, detail);
     }
@@ -233,7 +231,7 @@ function writeQuorums(answered: readonly Answered[]): Finding[] {
 /** Reports each split in progress, as seen by the most advanced replica. */
 function splits(answered: readonly Answered[], down: ReadonlySet<string>): Finding[] {
   const found = new Map<string, SplitStatus>();
-  for (const split of answered.flatMap(({ status }) => status.splits ?? [])) {
+  for (const split of answered.flatMap(({ status }) => status.splits)) {
     if (found.get(split.keyspace)?.holds_writes !== true) found.set(split.keyspace, split);
   }
   return [...found.values()].map(({ holds_writes: holds, keyspace, may_cancel: mayCancel, waits_for: awaited }) => {
@@ -256,9 +254,11 @@ function versions(answered: readonly Answered[]): Finding[] {
 
 /** Reports clocks that are off the median by more than the tolerance, whenever in its round trip each clock was read. */
 function clocks(answered: readonly Answered[]): Finding[] {
-  const ahead = answered.flatMap(({ answeredMs, askedMs, id, status: { time_ms: timeMs } }) =>
-    timeMs === undefined ? [] : [{ id, ms: timeMs - (askedMs + answeredMs) / 2, doubtMs: (answeredMs - askedMs) / 2 }],
-  );
+  const ahead = answered.map(({ answeredMs, askedMs, id, status: { time_ms: timeMs } }) => ({
+    id,
+    ms: timeMs - (askedMs + answeredMs) / 2,
+    doubtMs: (answeredMs - askedMs) / 2,
+  }));
   const middle = medianOf(ahead.map(({ ms }) => ms));
   // A slow response makes the median uncertain too.
   const earliest = medianOf(ahead.map(({ doubtMs, ms }) => ms - doubtMs));
@@ -350,7 +350,7 @@ function evictionOptions(answered: readonly Answered[]): Finding[] {
 /** Reports even numbers of voters, which tolerate no more failures than one voter fewer. */
 function voters(answered: readonly Answered[]): Finding[] {
   // The number of voters is about to change.
-  if (answered.some(({ status }) => (status.member_changes ?? []).length > 0)) return [];
+  if (answered.some(({ status }) => status.member_changes.length > 0)) return [];
   const found = new Map<string, number>();
   for (const { status } of answered) {
     for (const { engine, keyspace, membership } of status.keyspaces) {

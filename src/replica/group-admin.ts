@@ -271,9 +271,6 @@ export interface StateDigest {
   readonly digest: string;
 }
 
-/** A kind of key that raises the format of a backup. A long key has more than `LIMITS.shortKeyBytes`. */
-export type KeyKind = 'collection' | 'long';
-
 /** A point-in-time snapshot of one group's keys, read in chunks while the group keeps running. */
 export interface StateCopy {
   /** True if the group was in import mode. */
@@ -287,10 +284,6 @@ export interface StateCopy {
   readonly history: string;
   /** Returns the next chunk of about `maxBytes`, in key order and possibly empty; null at the end. */
   next(maxBytes: number): readonly (BackupItem | CopiedCollection)[] | null;
-  /** Searches the keys in steps of bounded time, and returns those of the `wanted` kinds that occur. */
-  search(wanted: readonly KeyKind[]): Iterator<void, readonly KeyKind[]>;
-  /** True if a hash field has an expiry. */
-  hasExpiringFields(): boolean;
   close(): void;
 }
 

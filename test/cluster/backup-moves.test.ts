@@ -90,7 +90,7 @@ t.test(
       submit(...args);
       void submitted(source, commandOf([['private.del', 'move:1{a}']]));
     };
-    await t.resolves(client.openBackup('default', { collections: true }).then(buffer));
+    await t.resolves(client.openBackup('default').then(buffer));
     t.strictSame(await copiedKeys(client), ['kvorum:moved:1{reused}', 'reused', 'z']);
 
     await clientOf('other').put('z', 'there');

@@ -1,5 +1,5 @@
-import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { buffer } from 'node:stream/consumers';
 import t, { type Test } from 'tap';
 import { run, type Outcome, type RunOptions } from '../cli/program.js';
 import { effort } from '../fixtures/effort.js';
@@ -71,7 +71,7 @@ t.test('expiries leave and enter a cluster with their fields', async (t) => {
   const [full = '', increment = ''] = ['full', 'increment'].map((name) => join(folder, name));
   await runAll(redis, SAMPLE);
 
-  await t.test('the HTTP API shows them, and refuses a backup to a client of format 3', async (t) => {
+  await t.test('the HTTP API shows them', async (t) => {
     const { elements } = (await (await fetch(`${leader.endpoints.http}/kv/small/elements`)).json()) as {
       elements: object[];
     };
@@ -84,15 +84,11 @@ t.test('expiries leave and enter a cluster with their fields', async (t) => {
     );
     for await (const { expiresAtMs, field } of client.elements('{b}', 'hash'))
       t.equal(expiresAtMs === undefined, field === 'kept');
-    await t.rejects(client.openBackup('default', { collections: true }), {
-      message: /expiring hash fields.*upgrade it/,
-    });
   });
 
   await t.test('a backup, and an increment after a field has expired', async (t) => {
     await runAll(redis, [setting('brief', ['kept']), setting('brief', ['gone'], 'PXAT', String(LATE_MS))]);
     t.matchStrict(await kvorum(['backup', full, '--keyspace', 'default']), { exit: 0 });
-    t.equal(readFileSync(full, 'latin1').slice(0, 16), 'KVORUM-BACKUP 4\n');
     await runAll(redis, [['HPEXPIRE', 'brief', '1', 'FIELDS', '1', 'gone']]);
     await reclaimed(`${leader.endpoints.http}/kv/brief`);
     t.matchStrict(await kvorum(['backup', increment, '--since', full, '--keyspace', 'default']), {
@@ -118,7 +114,6 @@ t.test('expiries leave and enter a cluster with their fields', async (t) => {
 
   await t.test('MOVE and COPY', async (t) => {
     await runAll(redis, [['FLUSHDB']]);
-    t.matchStrict(await kvorum(['backup', '-', '--keyspace', 'default']), { stdout: /^KVORUM-BACKUP 1\n/ });
     await runAll(
       spread,
       Object.keys(HASHES).map((key, at) =>
@@ -156,21 +151,13 @@ async function survives(t: Test, engine: string): Promise<void> {
   for (const words of SAMPLE) await askAt('n1')(...words);
   await cluster.client('n1').splitKeyspace('default');
   t.strictSame(await wrongIn(askAt('n2')), [], 'after a split');
-  const stored = async (id: string): Promise<unknown[]> => {
-    const answers = ['0', '1'].map((partition) =>
-      cluster.ask(id, 'GET', `/admin/backup/collections?keyspace=default/${partition}`),
-    );
-    return (await Promise.all(answers)).map(({ body }) => body['expiring_fields']);
-  };
-  t.strictSame(await stored('n1'), [true, true], 'both children have the index');
   await cluster.kill('n3');
   cluster.wipe('n3');
   await cluster.start('n3');
   await cluster.ready();
   t.strictSame(await retryUntil('the copy', () => wrongIn(askAt('n3'))), [], 'after a repair from a snapshot');
-  t.strictSame(await stored('n3'), [true, true]);
   await askAt('n1')('HPEXPIRE', 'small', '1500', 'FIELDS', '3', ...namesOf(3));
-  await stored('n1'); // Takes a checkpoint.
+  for (const part of ['default/0', 'default/1']) await buffer(await cluster.client('n1').openBackup(part)); // Takes a checkpoint.
   await cluster.stopAll('kill');
   await cluster.startAll();
   await reclaimed(`${cluster.url('n3')}/kv/small`);

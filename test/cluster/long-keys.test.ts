@@ -1,5 +1,5 @@
 /** Keys of the greatest length, through every engine and every tool. */
-import { readFileSync, writeFileSync } from 'node:fs';
+import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { LIMITS } from '../../src/base/limits.js';
@@ -51,30 +51,6 @@ async function holdsKeys(id: string, keyspace: string): Promise<void> {
     return (await listed(client)).join() === expected;
   });
 }
-
-t.test('a backup has format 5 only while it holds one, and an earlier client is refused', async (t) => {
-  let backups = 0;
-  const magicOfBackup = async (keyspace: string): Promise<string> => {
-    const file = `${++backups}.backup`;
-    const { exit, stderr } = await kvorum('backup', file, '--keyspace', keyspace);
-    t.equal(exit, 0, stderr);
-    return readFileSync(join(cluster.folder, file), 'latin1').slice(0, 15);
-  };
-  for (const keyspace of ['default', 'likes']) {
-    const client = cluster.client('n1', { keyspace, timeoutMs: PATIENCE_MS });
-    const [short, long] = ['s'.repeat(LIMITS.shortKeyBytes), 't'.repeat(LIMITS.shortKeyBytes + 1)];
-    await client.put(short, 'v');
-    await retryUntil('feature level 4', () => client.put(long, 'v'));
-    t.equal(await magicOfBackup(keyspace), 'KVORUM-BACKUP 5', keyspace);
-    await t.rejects(client.openBackup(keyspace, { collections: true, expiringFields: true }), {
-      code: exactly('unsupported_operation'),
-      message: /keys of more than 1900 bytes.*long_keys=true/,
-    });
-    await client.delete(long);
-    t.equal(await magicOfBackup(keyspace), 'KVORUM-BACKUP 1', keyspace);
-    await client.delete(short);
-  }
-});
 
 t.test('every engine stores, lists and deletes them, and a replica that was down catches up', async (t) => {
   await cluster.drain('n3');

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { fileURLToPath } from 'node:url';
 import pg from 'pg';
 import t, { type Test } from 'tap';
-import { feedSource, MirrorFeed } from '../../src/transfer/mirror/mirror-feed.js';
+import { MirrorFeed } from '../../src/transfer/mirror/mirror-feed.js';
 import { connect, type KvorumClient } from '../../src/client/client.js';
 import { putEach } from '../fixtures/put-each.js';
 import { retryUntil } from '../fixtures/until.js';
@@ -109,7 +109,7 @@ t.test('a mirror has each change once, wherever it is cut off', async (t) => {
         ),
       );
     }
-    const feed = new MirrorFeed(feedSource(halved, 'halved'), null, ending.signal);
+    const feed = new MirrorFeed(halved, null, ending.signal);
     const copied = new Set<string>();
     for await (const page of feed.state()) {
       if (copied.size === 0 && page.length > 0) await client.splitKeyspace('halved');

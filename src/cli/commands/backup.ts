@@ -134,9 +134,7 @@ async function refuseSameFile(path: string, since: string): Promise<void> {
   );
 }
 
-function warningsOf({ access, protected: isProtected, settings }: BackupHead, wantsUsers: boolean): readonly string[] {
-  if (settings === undefined)
-    return ['The replica runs an older version: users, tokens and most options of keyspaces are not saved.'];
+function warningsOf({ access, protected: isProtected }: BackupHead, wantsUsers: boolean): readonly string[] {
   if (access?.current === false)
     return ['The system group has no majority: users and tokens are saved as this replica knows them.'];
   const isInTopology = wantsUsers && isProtected === true && access?.users.length === 0;

@@ -7,6 +7,7 @@ import { faultsAmong, findingsOf, type Examined, type Finding } from '../../obse
 import { printJson } from '../output/json.js';
 import { printTable } from '../output/table.js';
 import { keyspacesMarkedBy05, UNFINISHED_05 } from '../../transfer/import/follow/legacy/marks.js';
+import { checkRelease } from '../upgrade.js';
 import { clientCommand, clientOf, nodesIn, wantsJson } from './client-command.js';
 import { learnMembers } from './learn-members.js';
 
@@ -77,6 +78,7 @@ async function examine(command: Command, { http, id }: Replica): Promise<Examine
       ? 'no HTTP address'
       : await clientOf(command, 5000, http)
           .status()
+          .then(checkRelease)
           .catch((error: unknown) => toKvorumError(error).message);
   return { id, node: http, askedMs, answeredMs: systemClock.wallMs(), status };
 }

@@ -30,7 +30,7 @@ async function sightingsOf(command: Command, id: string): Promise<Sightings> {
           .catch(() => null);
   const answers = await Promise.all(others.map(({ http }) => statusAt(http)));
   const statuses = [asked, ...answers.filter((status) => status !== null)];
-  const warnings = statuses.flatMap((status) => status.warnings ?? []).filter(({ peer }) => peer === id);
+  const warnings = statuses.flatMap((status) => status.warnings).filter(({ peer }) => peer === id);
   return {
     waiting: [...new Set(warnings.flatMap(({ detail }) => claimedDirectoryIn(detail) ?? []))],
     isConnected: statuses.some(({ links }) => links.some(({ connected, peer }) => peer === id && connected)),

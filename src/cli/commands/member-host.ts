@@ -24,9 +24,6 @@ export async function admitHost(command: Command, request: HostRequest): Promise
   const client = clientOf(command);
   const view = await client.members();
   const { changes: recorded, members } = view;
-  // Older releases record no changes, and so cannot wait for a host that does not run yet.
-  if (recorded === undefined)
-    throw new KvorumError('unsupported_operation', `--host needs release 0.6: upgrade ${view.id} first`);
   const unknown = replaces.find((old) => ![...members, ...recorded].some(({ id }) => id === old));
   if (unknown !== undefined) throw new KvorumError('unknown_member', `There is no member ${unknown}`);
 
@@ -42,7 +39,7 @@ export async function admitHost(command: Command, request: HostRequest): Promise
     const isAddition = old === undefined || hasLeft(view, old);
     const isVoter = view.keyspaces.some(({ voters }) => voters.includes(entry.id));
     if (isAddition && isVoter) continue;
-    ({ changes = [] } = await (isAddition
+    ({ changes } = await (isAddition
       ? client.addMember(member, { detach: true, promote: true })
       : client.replaceMember(old, member, { detach: true })));
   }

@@ -115,11 +115,10 @@ function printMembers(view: MembersView, all: boolean): void {
   );
   if (hasLeft(view, view.id))
     process.stderr.write(`${view.id} was removed, so this list is outdated: name another replica with --node\n`);
-  for (const line of describeProgress(view.changes ?? [], view.moves ?? 0)) process.stderr.write(`${line}\n`);
+  for (const line of describeProgress(view.changes, view.moves ?? 0)) process.stderr.write(`${line}\n`);
   if (!all && removed.length > 0) process.stderr.write(`removed, never to be used again: ${removed.join(', ')}\n`);
   for (const { joint, keyspace } of view.keyspaces) {
-    if (joint && (view.changes ?? []).length === 0)
-      process.stderr.write(`keyspace ${keyspace}: a change is under way\n`);
+    if (joint && view.changes.length === 0) process.stderr.write(`keyspace ${keyspace}: a change is under way\n`);
   }
   const unknown = view.members.some(({ keyspaces }) =>
     keyspaces.some(({ lag, role }) => lag === null && role !== 'removed'),

@@ -188,7 +188,7 @@ Examples:
 }
 
 /** The replicas that a name stands for: in the admin directory, `n3` is also the host of `n3-1` and `n3-2`. */
-function replicasNamed({ changes = [], members }: MembersView, name: string): readonly string[] {
+function replicasNamed({ changes, members }: MembersView, name: string): readonly string[] {
   const all = [...new Set([...members, ...changes].map(({ id }) => id))];
   const ofHost = all.filter((id) => /^(n\d+)-\d+$/.exec(id)?.[1] === name);
   return ofHost.length === 0 || all.includes(name) || !isAdminDirectory()
@@ -422,9 +422,7 @@ function show(command: Command, changed: MembersChanged, unchanged: string): voi
   }
   if (changed.results.length === 0) {
     const ids: readonly unknown[] = replicasNamed(changed, changed.id);
-    const own = (changed.changes ?? []).filter(
-      ({ id, replaced_by: successor }) => ids.includes(id) || ids.includes(successor),
-    );
+    const own = changed.changes.filter(({ id, replaced_by: successor }) => ids.includes(id) || ids.includes(successor));
     process.stdout.write(`${own.map(describeChange).join('\n') || `${changed.id} ${unchanged}`}\n`);
   }
   for (const { done, keyspace } of changed.results) {

@@ -2,7 +2,6 @@ import type { Command } from 'commander';
 import { Option } from 'commander';
 import { KvorumError } from '../../base/errors/error.js';
 import type { KeyString } from '../../kv/types.js';
-import { feedSource } from '../../transfer/mirror/mirror-feed.js';
 import type { MirrorTarget, TargetOptions } from '../../transfer/mirror/mirror-target.js';
 import { runMirror } from '../../transfer/mirror/mirror.js';
 import { PostgresTarget } from '../../transfer/mirror/postgres-target.js';
@@ -85,7 +84,7 @@ async function mirror(flags: MirrorFlags, command: Command): Promise<void> {
   for (const name of ['SIGINT', 'SIGTERM'] as const) process.once(name, () => ending.abort());
   try {
     await runMirror({
-      source: feedSource(client, keyspace),
+      source: client,
       target,
       full: flags.full === true,
       signal,

@@ -1,7 +1,7 @@
 import type { Command } from 'commander';
 import { ERRORS } from '../../base/errors/catalogue.js';
 import type { Status } from '../../client/status.js';
-import { failedChecks } from '../failed-checks.js';
+import { checkRelease } from '../upgrade.js';
 import { absencesOf } from '../../observe/findings.js';
 import { printJson } from '../output/json.js';
 import { printTable } from '../output/table.js';
@@ -109,10 +109,7 @@ export function statusCommand(): Command {
   )
     .addHelpText('after', '\nExamples:\n  $ kvorum status\n  $ kvorum status --node http://127.0.0.1:8102 -o json')
     .action(async (_flags: unknown, command: Command) => {
-      const client = clientOf(command);
-      const answer = await client.status();
-      const failed = await failedChecks(client, answer);
-      const status = { ...answer, ready: answer.ready && failed.length === 0 };
+      const status = checkRelease(await clientOf(command).status());
       if (wantsJson(command)) printJson(status);
       else {
         printStatus(status);
@@ -120,7 +117,7 @@ export function statusCommand(): Command {
       }
       await learnMembers(command);
       if (status.ready) return;
-      process.stderr.write(`replica ${status.id} is not ready: ${reasonOf(status, failed)}\n`);
+      process.stderr.write(`replica ${status.id} is not ready: ${reasonOf(status)}\n`);
       process.exitCode = ERRORS.no_leader.exit;
     });
 }
@@ -135,7 +132,7 @@ function printStatus({
   ready,
   uptime_ms: uptimeMs,
   version,
-  warnings = [],
+  warnings,
 }: Status): void {
   const state = draining ? 'draining' : ready ? 'ready' : 'not ready';
   const uptime = `${Math.round(uptimeMs / 1000)} s`;
@@ -171,7 +168,7 @@ function printAbsences(status: Status): void {
 }
 
 function levelText(level: Status['feature_level']): string {
-  if (level === undefined || level === null) return '';
+  if (level === null) return '';
   const waits = level.waits_for.length === 0 ? '' : ` (${level.supported} waits for ${level.waits_for.join(', ')})`;
   return ` · feature level ${level.current}${waits}`;
 }
@@ -237,7 +234,7 @@ function cell(value: unknown): string {
   return value === null || value === undefined ? '-' : JSON.stringify(value);
 }
 
-function reasonOf({ draining, keyspaces }: Status, failed: NonNullable<Status['not_ready']>): string {
+function reasonOf({ draining, keyspaces, not_ready: failed }: Status): string {
   if (draining) return 'it is shutting down';
   const apart = failed.find(({ name }) => name === 'formation' || name === 'admission');
   if (apart !== undefined) return apart.detail;

@@ -2,10 +2,9 @@ import type { Command } from 'commander';
 import { KvorumError } from '../../base/errors/error.js';
 import type { Status } from '../../client/status.js';
 import { VERSION } from '../../version.js';
-import { failedChecks } from '../failed-checks.js';
 import { printJson } from '../output/json.js';
 import { printTable } from '../output/table.js';
-import { upgradePlan } from '../upgrade.js';
+import { checkRelease, upgradePlan } from '../upgrade.js';
 import { clientCommand, clientOf, wantsJson } from './client-command.js';
 
 const EXAMPLES = `
@@ -18,7 +17,7 @@ export function upgradeCommand(): Command {
   return clientCommand('upgrade', `Plan a rolling upgrade to version ${VERSION}`, 5000)
     .addHelpText('after', EXAMPLES)
     .action(async (_flags: unknown, command: Command) => {
-      const first = await clientOf(command, 5000).status();
+      const first = checkRelease(await clientOf(command, 5000).status());
       const replicas = await Promise.all(first.replicas.map((replica) => statusOf(command, replica)));
       const plan = upgradePlan(replicas, VERSION);
       if (wantsJson(command)) return printJson({ version: VERSION, ...plan });
@@ -40,10 +39,9 @@ export function upgradeCommand(): Command {
 /** Fetches a replica's status, and fails unless it is ready: an upgrade with a replica down may lose the majority. */
 async function statusOf(command: Command, { http, id }: Status['replicas'][number]): Promise<Status> {
   if (http === null) throw new KvorumError('usage', `${id} has no HTTP address: its version cannot be read`);
-  const client = clientOf(command, 5000, http);
-  const status = await client.status();
+  const status = checkRelease(await clientOf(command, 5000, http).status());
   if (status.ready) return status;
-  const reasons = (await failedChecks(client, status)).map(({ detail, name }) => `${name}: ${detail}`);
+  const reasons = status.not_ready.map(({ detail, name }) => `${name}: ${detail}`);
   throw new KvorumError(
     'check_failed',
     `${id} is not ready, so that no other one may be restarted: ${reasons.join('; ')}`,

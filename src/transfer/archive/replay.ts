@@ -1,7 +1,7 @@
 /** Rebuilds the state of a past time from an archive, as the frames of a backup. */
 import { Buffer } from 'node:buffer';
 import { createHash } from 'node:crypto';
-import { LONG_KEYS_MAGIC, type BackupHead, type PartEnd } from '../backup/format/documents.js';
+import { MAGIC, type BackupHead, type PartEnd } from '../backup/format/documents.js';
 import { FRAME, FrameDecoder, sealJson } from '../backup/format/frames.js';
 import type { BackupItem } from '../backup/format/items.js';
 import { assertDefined } from '../../base/assert.js';
@@ -201,8 +201,8 @@ export async function* backupAt(
   const hash = createHash('sha256');
   const end = { parts: 0, keys: 0 };
   const decoder = new FrameDecoder();
-  hash.update(LONG_KEYS_MAGIC);
-  yield Buffer.from(LONG_KEYS_MAGIC);
+  hash.update(MAGIC);
+  yield Buffer.from(MAGIC);
   for await (const bytes of framesAt(choices, atMs, options)) {
     hash.update(bytes);
     for (const { body, kind } of decoder.read(bytes)) {

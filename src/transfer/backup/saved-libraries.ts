@@ -6,18 +6,12 @@ import type { KvorumClient } from '../../client/client.js';
 import type { Warn } from './restore/restore-keyspaces.js';
 import { RETRY_TIMEOUT_MS, withRetries } from '../shared/retries.js';
 
-/** The errors of a cluster that is too old for libraries, or has others that conflict with them. */
-const REFUSALS: ReadonlySet<string> = new Set(['bad_request', 'route_not_found', 'unsupported_operation']);
+/** The errors of a cluster that has no system group, or has other libraries that conflict with them. */
+const REFUSALS: ReadonlySet<string> = new Set(['bad_request', 'unsupported_operation']);
 
 export async function librariesOf(client: KvorumClient): Promise<readonly SavedLibrary[]> {
-  try {
-    const libraries = await withRetries(RETRY_TIMEOUT_MS, () => client.functionLibraries());
-    return libraries.map(({ code, name }) => ({ name, code_base64: Buffer.from(code).toString('base64') }));
-  } catch (error) {
-    // A cluster with a replica that lacks the route is below the feature level of functions.
-    if (isKvorumError(error) && error.code === 'route_not_found') return [];
-    throw error;
-  }
+  const libraries = await withRetries(RETRY_TIMEOUT_MS, () => client.functionLibraries());
+  return libraries.map(({ code, name }) => ({ name, code_base64: Buffer.from(code).toString('base64') }));
 }
 
 /** Loads the libraries that the cluster lacks, and with `overwrite` those that differ. Resolves to their names. */

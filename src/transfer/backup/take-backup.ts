@@ -1,17 +1,9 @@
 import { Buffer } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import { systemClock } from '../../base/clock.js';
-import { isKvorumError, KvorumError } from '../../base/errors/error.js';
+import { KvorumError } from '../../base/errors/error.js';
 import type { PartSummary } from './format/checker.js';
-import {
-  COLLECTIONS_MAGIC,
-  LEVEL_3_MAGIC,
-  INCREMENT_MAGIC,
-  LONG_KEYS_MAGIC,
-  MAGIC,
-  type BackupHead,
-  type PartEnd,
-} from './format/documents.js';
+import { MAGIC, type BackupHead, type PartEnd } from './format/documents.js';
 import { FRAME, sealJson, type Frame } from './format/frames.js';
 import { PartIncrement, type EarlierPart } from './format/increment.js';
 import { keyspaceIn, type ClusterSettings } from './format/settings.js';
@@ -21,7 +13,7 @@ import type { KeyspaceView } from '../../client/status.js';
 import { VERSION } from '../../version.js';
 import { openCut } from '../shared/cluster/cut.js';
 import type { EarlierBackup } from './earlier-backup.js';
-import { askForPart, namedKeyspaces, partName, splitMeanwhile } from '../shared/cluster/parts.js';
+import { partName, splitMeanwhile } from '../shared/cluster/parts.js';
 import type { PartFrames } from '../shared/cluster/queued-parts.js';
 import { RETRY_TIMEOUT_MS, withRetries } from '../shared/retries.js';
 import { librariesOf } from './saved-libraries.js';
@@ -67,17 +59,14 @@ export async function takeBackup(
     throw new KvorumError('backup_not_continued', detail);
   }
   const { access, keyspaces: known, protected: isProtected, redis } = await settingsOf(client);
-  const listed = await namedKeyspaces(client, names);
   const functions = names.length === 0 ? await librariesOf(client) : [];
-  const ofStrings = earlier === null ? MAGIC : INCREMENT_MAGIC;
-  const magic = await magicOf(client, listed, functions.length > 0 ? LEVEL_3_MAGIC : ofStrings);
   const baseOf = basesIn(earlier, known);
   const optionsOf = (view: KeyspaceView, partition: number): BackupOptions => {
     const base = baseOf(view, partition);
     return { history: base?.history, since: base?.revision, moving: true };
   };
   using cut = await openCut(client, names, { optionsOf, directory: target.directory });
-  const [keyspaces, settings] = [cut.views, known && { ...cut.settings, ...known }];
+  const [keyspaces, settings] = [cut.views, { ...cut.settings, ...known }];
   const hash = createHash('sha256');
   let bytes = 0;
   const write = async (piece: Buffer): Promise<void> => {
@@ -85,7 +74,7 @@ export async function takeBackup(
     bytes += piece.length;
     await target.write(piece);
   };
-  await write(Buffer.from(magic));
+  await write(Buffer.from(MAGIC));
   const head: BackupHead = {
     cluster,
     version: VERSION,
@@ -93,14 +82,12 @@ export async function takeBackup(
     keyspaces: keyspaces.map(({ keyspace }) => keyspace),
     selected: names.length > 0,
     ...(earlier !== null && { continues: { sha256: earlier.sha256, taken_at_ms: earlier.taken_at_ms } }),
-    ...(settings !== undefined && {
-      settings: Object.fromEntries(
-        Object.entries(settings).filter(([name]) => names.length === 0 || names.includes(name)),
-      ),
-    }),
+    settings: Object.fromEntries(
+      Object.entries(settings).filter(([name]) => names.length === 0 || names.includes(name)),
+    ),
     ...(redis !== undefined && { redis }),
     protected: isProtected,
-    ...(users && access !== undefined && { access }),
+    ...(users && { access }),
     ...(functions.length > 0 && { functions }),
   };
   await write(sealJson(FRAME.file, head));
@@ -128,7 +115,7 @@ export async function takeBackup(
   const end = sealJson(FRAME.fileEnd, { parts: parts.length, keys, sha256: hash.digest('hex') });
   await target.write(end);
   const late = parts.length > 1 ? [...cut.late] : [];
-  return { head, parts, keys, bytes: bytes + end.length, late, isListCurrent: access?.current !== false };
+  return { head, parts, keys, bytes: bytes + end.length, late, isListCurrent: access.current };
 }
 
 /** Finds the part of the earlier backup that a partition continues. */
@@ -151,44 +138,15 @@ async function checkLineages(client: KvorumClient, { keyspaces, settings }: Back
   }
 }
 
-/** Asks for the lowest format that holds the keyspaces: its number precedes the keys, and a pipe cannot be rewritten. */
-async function magicOf(client: KvorumClient, keyspaces: readonly KeyspaceView[], lowest: string): Promise<string> {
-  let magic = lowest;
-  try {
-    for (const { keyspace, partitions } of keyspaces) {
-      for (let partition = 0; partition < partitions; partition++) {
-        const name = partName(keyspace, partition, partitions);
-        const { collections, expiringFields, longKeys } = await askForPart(client, name, () =>
-          client.backupContents(name),
-        );
-        if (longKeys) return LONG_KEYS_MAGIC;
-        if (expiringFields) magic = LEVEL_3_MAGIC;
-        else if (collections && magic !== LEVEL_3_MAGIC) magic = COLLECTIONS_MAGIC;
-      }
-    }
-  } catch (error) {
-    // A cluster with a replica that lacks the route is below the feature level of collections.
-    if (!isKvorumError(error) || error.code !== 'route_not_found') throw error;
-  }
-  return magic;
-}
-
 /** Whether two keyspaces of one name are known to be of different clusters or creations. */
 function lineagesDiffer(one: BackupHead['settings'], other: BackupHead['settings'], keyspace: string): boolean {
   const [before, now] = [one, other].map((settings) => keyspaceIn(settings, keyspace)?.lineage);
   return before !== undefined && now !== undefined && before !== now;
 }
 
-/** Fetches users, tokens and keyspace options. Older replicas only reveal whether there are users. */
-export async function settingsOf(
-  client: KvorumClient,
-): Promise<Pick<ClusterSettings, 'protected'> & Partial<ClusterSettings>> {
-  try {
-    return await withRetries(RETRY_TIMEOUT_MS, () => client.backupSettings());
-  } catch (error) {
-    if (!isKvorumError(error) || error.code !== 'route_not_found') throw error;
-  }
-  return { protected: (await client.users().catch(() => [])).length > 0 };
+/** Fetches users, tokens and keyspace options. */
+export function settingsOf(client: KvorumClient): Promise<ClusterSettings> {
+  return withRetries(RETRY_TIMEOUT_MS, () => client.backupSettings());
 }
 
 /** Yields the frames of a part's changes since an earlier backup, or the whole part if that cannot be continued. */

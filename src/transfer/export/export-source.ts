@@ -67,5 +67,5 @@ export async function* exportBackup(
 export async function confirmKeyspaces(client: KvorumClient, findings: Findings): Promise<void> {
   await client.status(); // Outside the retries, a wrong address fails at once.
   const { access } = await settingsOf(client);
-  if (access?.current === false) findings.omit(LIST_UNCONFIRMED);
+  if (!access.current) findings.omit(LIST_UNCONFIRMED);
 }

@@ -1,7 +1,6 @@
 import { DATABASES } from '../../base/databases.js';
 import type { KvorumClient } from '../../client/client.js';
 import { isImporterItem, isMarkerItem } from '../import/follow/legacy/marks.js';
-import { librariesOf } from '../import/import-source.js';
 import { openCut } from '../shared/cluster/cut.js';
 import { copyKeyspace } from '../shared/cluster/keyspace-copy.js';
 import type { OutputFile } from '../shared/files/output-file.js';
@@ -16,7 +15,7 @@ export async function exportRdb(
   { findings, keyspace: only, prefix, progress }: ExportOptions,
 ): Promise<void> {
   using cut = await openCut(client, only === undefined ? [] : [only]);
-  const all = await librariesOf(client);
+  const all = await client.functionLibraries();
   const needsCheck = format !== 'rdb-valkey-9' && all.length > 0;
   // Imported lazily: the module loads the Lua runtime.
   const libraries = needsCheck ? await (await import('./portable-libraries.js')).librariesForRedis(all, findings) : all;

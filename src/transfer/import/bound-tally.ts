@@ -43,7 +43,7 @@ export function warnOfStored(context: ImportContext, view: KeyspaceView): boolea
   return bound.counting;
 }
 
-/** A replica of 0.5 reports only the keyspace's own option. */
+/** The view of an unwritten database may have the option, and no bound in force yet. */
 function maxBytesOf(view: KeyspaceView): number {
   return view.bound?.max_bytes ?? view.max_bytes ?? Infinity;
 }

@@ -8,7 +8,7 @@ const READINGS_MAX = 4;
 /** The interval at which replicas report their clocks to each other. */
 const PAUSE_MS = 1000;
 
-/** Returns a clock that follows cluster time. Falls back to the local wall clock for older replicas. */
+/** Returns a clock that follows cluster time. */
 export async function clusterClock(
   client: Pick<KvorumClient, 'status'>,
   clock: Pick<Clock, 'monotonicMs' | 'wallMs'> = systemClock,
@@ -18,8 +18,7 @@ export async function clusterClock(
   for (let readings = 0; readings < READINGS_MAX && best.errorMs > ERROR_MS_MAX; readings++) {
     if (readings > 0) await pause(PAUSE_MS);
     const askedMs = clock.monotonicMs();
-    const { cluster_time_ms: timeMs, time_ms: replicaMs = 0 } = await client.status();
-    if (timeMs === undefined) return () => clock.wallMs();
+    const { cluster_time_ms: timeMs, time_ms: replicaMs } = await client.status();
     const [answeredMs, localMs] = [clock.monotonicMs(), clock.wallMs()];
     const latestMs = timeMs + answeredMs - askedMs;
     // The local clock counts if the reading admits it. Otherwise the latency lengthens a time to live, and never shortens one.

@@ -16,7 +16,7 @@ import { ChunkBuilder, elementsOf, type Element } from '../../kv/collections/chu
 import type { CheckpointChange } from '../../storage/storage.js';
 import { KeySample } from '../shared/findings.js';
 import { isImporterItem } from './follow/legacy/marks.js';
-import { librariesOf, type ImportContext, type ImportSource } from './import-source.js';
+import { type ImportContext, type ImportSource } from './import-source.js';
 import { copyKeyspace } from '../shared/cluster/keyspace-copy.js';
 import { barText } from '../shared/progress.js';
 import { ScratchDisk, type ScratchStore } from '../shared/files/scratch-disk.js';
@@ -221,7 +221,7 @@ async function judge(store: ScratchStore, { targets, toleranceMs }: ImportSource
   const differences = targets.flatMap(({ view: { keyspace } }, at) =>
     [...(samples[at] ?? [])].map(([kind, sample]) => {
       const text = sample.textOf({ subject: KINDS[kind], because: ` in keyspace ${keyspace}` });
-      // The JSON of 0.4 has no kind for counters.
+      // The JSON reports a counter that differs as a value.
       return { kind: kind === 'counters' ? 'value' : kind, keyspace, sample, text };
     }),
   );
@@ -229,7 +229,7 @@ async function judge(store: ScratchStore, { targets, toleranceMs }: ImportSource
 }
 
 async function compareLibraries(client: KvorumClient, { libraries }: ImportSource): Promise<readonly Difference[]> {
-  const loaded = libraries.length === 0 ? [] : await librariesOf(client);
+  const loaded = libraries.length === 0 ? [] : await client.functionLibraries();
   const sample = new KeySample(NAMES_MAX);
   for (const { code, name } of libraries) {
     if (!loaded.some((each) => Buffer.compare(each.code, code) === 0)) sample.add(name);

@@ -1,8 +1,6 @@
 /** The form in which every source presents its data to an import, a dry run or a comparison. */
 import { Buffer } from 'node:buffer';
 import type { BackupItem } from '../backup/format/items.js';
-import { isKvorumError } from '../../base/errors/error.js';
-import type { KvorumClient } from '../../client/client.js';
 import type { Findings } from '../shared/findings.js';
 import type { Target, Targets } from './import-targets.js';
 import type { Progress } from '../shared/progress.js';
@@ -50,12 +48,4 @@ export function libraryOf(code: Uint8Array): Library {
   const bytes = Buffer.from(code);
   const head = bytes.toString('utf8', 0, bytes.includes('\n') ? bytes.indexOf('\n') : bytes.length);
   return { name: /\s["']?name=["']?(\w+)/i.exec(head)?.[1] ?? '', code: bytes };
-}
-
-/** The function libraries of the cluster. A replica of release 0.3 has none, and no route for them. */
-export async function librariesOf(client: KvorumClient): Promise<readonly Library[]> {
-  return await client.functionLibraries().catch((error: unknown) => {
-    if (isKvorumError(error) && error.code === 'route_not_found') return [];
-    throw error;
-  });
 }

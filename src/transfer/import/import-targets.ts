@@ -1,18 +1,17 @@
 /** The keyspaces into which an import writes: which one a database of the source goes to, and what each one takes. */
 import { assertDefined } from '../../base/assert.js';
-import { databaseName, DATABASES, DATABASES_LEVEL, parseDatabaseName } from '../../base/databases.js';
+import { databaseName, DATABASES, parseDatabaseName } from '../../base/databases.js';
 import { isKvorumError, KvorumError } from '../../base/errors/error.js';
 import { LIMITS } from '../../base/limits.js';
 import type { KvorumClient } from '../../client/client.js';
 import type { KeyspaceView } from '../../client/status.js';
 import { Exclusions } from './applier/exclusions.js';
 import { isExpiringField, needsOrder, sizeProblemOf, type Element } from '../../kv/collections/chunk.js';
-import { FUNCTIONS_LEVEL } from '../../kv/feature-level.js';
 import { COLLECTION_TYPES, type KeyString } from '../../kv/types.js';
-import { CollectionSupport, hasLeader, type CollectionRefusal } from '../shared/collection-support.js';
+import { collectionRefusal, hasLeader } from '../shared/collection-support.js';
 import type { Findings } from '../shared/findings.js';
 import type { Library } from './import-source.js';
-import { limitsOf, sizeProblem, type SizeCode } from '../shared/key-limits.js';
+import { sizeProblem, type SizeCode } from '../shared/key-limits.js';
 
 /** The engines from the strongest guarantee to the weakest. */
 const ENGINES: readonly string[] = ['raft', 'semisync', 'causal', 'lww'];
@@ -32,19 +31,19 @@ export class Target {
   readonly database: number | null;
   /** Names the database in a finding, unless it is 0. */
   readonly where: string;
-  readonly fieldExpiryRefusal: CollectionRefusal | null;
-  readonly #collectionRefusal: CollectionRefusal | null;
-  readonly #orderRefusal: CollectionRefusal | null;
+  readonly fieldExpiryRefusal: string | null;
+  readonly #collectionRefusal: string | null;
+  readonly #orderRefusal: string | null;
   readonly #valueBytes: number;
   readonly #findings: Findings;
 
-  constructor(facts: TargetFacts, support: CollectionSupport, findings: Findings) {
+  constructor(facts: TargetFacts, views: readonly KeyspaceView[], findings: Findings) {
     ({ database: this.database, exists: this.exists, view: this.view } = facts);
     this.where = (this.database ?? 0) === 0 ? '' : ` in database ${this.database}`;
-    this.#orderRefusal = support.refusal(this.view.keyspace, false, true);
-    this.#collectionRefusal = support.refusal(this.view.keyspace);
-    this.fieldExpiryRefusal = support.refusal(this.view.keyspace, true);
-    this.#valueBytes = limitsOf(this.view).value_bytes;
+    this.#orderRefusal = collectionRefusal(views, this.view.keyspace, false, true);
+    this.#collectionRefusal = collectionRefusal(views, this.view.keyspace);
+    this.fieldExpiryRefusal = collectionRefusal(views, this.view.keyspace, true);
+    this.#valueBytes = this.view.limits.value_bytes;
     this.#findings = findings;
   }
 
@@ -73,26 +72,23 @@ export class Target {
     if (code === 'empty_key') return ['an empty name', ''];
     const [what, option, limit, ceiling] =
       code === 'key_too_large'
-        ? ['a name', 'limits.keyBytes', limitsOf(this.view).key_bytes, LIMITS.keyBytesCeiling]
+        ? ['a name', 'limits.keyBytes', this.view.limits.key_bytes, LIMITS.keyBytesCeiling]
         : ['a value', 'limits.valueBytes', this.#valueBytes, LIMITS.valueBytesCeiling];
-    // The option may be high enough already, where older replicas hold the limit down.
-    const upgrade =
-      code === 'key_too_large' && limit === LIMITS.shortKeyBytes ? ', once every replica runs 0.5 or later' : '';
     return bytes > ceiling
       ? [`${what} of more than ${ceiling} bytes`, `, which no value of ${option} admits`]
-      : [`${what} of more than ${limit} bytes`, `: raise ${option} in the topology, up to ${ceiling}${upgrade}`];
+      : [`${what} of more than ${limit} bytes`, `: raise ${option} in the topology, up to ${ceiling}`];
   }
 
   /** Says why the keyspace cannot hold a collection of this type; null if it can. */
-  refusalOf(type: string): CollectionRefusal | null {
+  refusalOf(type: string): string | null {
     return needsOrder(type) ? this.#orderRefusal : this.#collectionRefusal;
   }
 
   /** `type` is that of a collection or of a module. */
   takesType(key: KeyString, type: string): boolean {
     const isKnown = (COLLECTION_TYPES as readonly string[]).includes(type);
-    const reason = isKnown ? this.refusalOf(type)?.reason : 'Kvorum has no such type';
-    if (reason === undefined) return true;
+    const reason = isKnown ? this.refusalOf(type) : 'Kvorum has no such type';
+    if (reason === null) return true;
     const [subject, because] = [`of type ${type}`, `${this.where}, as ${reason}`];
     this.#findings.leaveOut(key, {
       subject,
@@ -108,7 +104,7 @@ export class Target {
       return this.takes(key, fitsCeiling ? LIMITS.valueBytesCeiling : Infinity);
     }
     if (this.fieldExpiryRefusal === null || !isExpiringField(element)) return true;
-    const because = `${this.where}, as ${this.fieldExpiryRefusal.reason}`;
+    const because = `${this.where}, as ${this.fieldExpiryRefusal}`;
     this.#findings.leaveOut(key, { subject: 'with expiring fields', because, json: ['others', 'hash'] });
     return false;
   }
@@ -121,7 +117,6 @@ export class Targets {
   readonly connect: Connect;
   readonly exclusions: Exclusions;
   readonly #views: readonly KeyspaceView[];
-  readonly #support: CollectionSupport;
   readonly #findings: Findings;
   /** The keyspace of `--keyspace`. */
   #chosen: Target | null = null;
@@ -129,13 +124,11 @@ export class Targets {
   private constructor(
     connect: Connect,
     views: readonly KeyspaceView[],
-    support: CollectionSupport,
     { exclusions, findings }: { readonly exclusions: Exclusions; readonly findings: Findings },
   ) {
     this.connect = connect;
     this.exclusions = exclusions;
     this.#views = views;
-    this.#support = support;
     this.#findings = findings;
   }
 
@@ -148,7 +141,7 @@ export class Targets {
     exclusions = new Exclusions(),
   ): Promise<Targets> {
     const views = await client.keyspaces();
-    const targets = new Targets(connect, views, await CollectionSupport.of(client), { exclusions, findings });
+    const targets = new Targets(connect, views, { exclusions, findings });
     if (name === undefined) return targets;
     targets.#chosen = await targets.named(name);
     if (targets.isChosen) return targets;
@@ -205,7 +198,6 @@ export class Targets {
   async #unwritten(database: number): Promise<KeyspaceView | string> {
     const absent = 'no keyspace has that number';
     if (!this.#views.some(hasLeader)) return `${absent}: add one to the topology`;
-    if (this.#support.level < DATABASES_LEVEL) return `${absent} below feature level ${DATABASES_LEVEL}`;
     if (database >= DATABASES)
       return `${absent} until one is created (kvorum keyspace create NAME --database ${database})`;
     const keyspace = databaseName(this.#default.keyspace, database);
@@ -239,17 +231,14 @@ export class Targets {
 
   /** The libraries that the cluster can hold. The others are listed as left out. */
   takenLibraries(libraries: readonly Library[]): readonly Library[] {
-    if (libraries.length === 0 || this.#support.level >= FUNCTIONS_LEVEL) return libraries;
+    if (libraries.length === 0 || this.#views.some(hasLeader)) return libraries;
     const names = libraries.map(({ name }) => name).join(', ');
-    const lack = this.#views.some(hasLeader)
-      ? `is below feature level ${FUNCTIONS_LEVEL}`
-      : 'has no raft or semisync keyspace';
-    this.#findings.omit(`the function libraries (${names}), as the cluster ${lack}`);
+    this.#findings.omit(`the function libraries (${names}), as the cluster has no raft or semisync keyspace`);
     return [];
   }
 
   #target(facts: TargetFacts): Target {
-    return new Target(facts, this.#support, this.#findings);
+    return new Target(facts, this.#views, this.#findings);
   }
 
   /** Says where a database goes, and warns of an engine that is weaker than the default keyspace's. */

@@ -53,7 +53,7 @@ export async function jsonSource(file: string, name: string, context: ImportCont
   let withLostSiblings = 0;
   for await (const { done, items, target } of pages()) {
     used.add(target);
-    if (target.view.siblings === false) withLostSiblings += items.filter(({ values }) => values.length > 1).length;
+    if (!target.view.siblings) withLostSiblings += items.filter(({ values }) => values.length > 1).length;
     progress.show(() => `${barText(done)} checking ${name}`);
   }
   if (withLostSiblings > 0) {
@@ -74,8 +74,8 @@ function checkLine({ collection, item }: ExportedItem, target: Target, place: st
     : target.refusalOf(collection.type);
   if (refusal !== null) {
     throw new KvorumError(
-      refusal.code,
-      `${subject} is a ${collection.type}, and ${refusal.reason}. Nothing was imported`,
+      'unsupported_by_engine',
+      `${subject} is a ${collection.type}, and ${refusal}. Nothing was imported`,
     );
   }
   const problem = elementsProblem(view, collection.elements);

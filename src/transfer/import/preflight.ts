@@ -7,7 +7,7 @@ import { Libraries, NO_LIBRARIES } from '../../commands/libraries.js';
 import { LibraryCompiler } from '../../commands/library-compiler.js';
 import type { ErrorReply } from '../../commands/replies.js';
 import type { Findings } from '../shared/findings.js';
-import { librariesOf, type Library } from './import-source.js';
+import { type Library } from './import-source.js';
 import type { Target } from './import-targets.js';
 
 const NO_RIGHTS: ReadonlySet<string> = new Set(['forbidden', 'unauthenticated']);
@@ -26,13 +26,13 @@ export async function reportRefusals(
   // Listing the users takes the same role as a restore, and unlike an empty restore it leaves no audit record.
   if (await client.users().then(() => false, lacksRights)) findings.omit('all keys, as an import takes the role admin');
   const status = await client.status();
-  for (const { detail, name } of status.not_ready ?? []) {
+  for (const { detail, name } of status.not_ready) {
     if (name === 'writes') findings.omit(`all keys, as replica ${status.id} refuses writes: ${detail}`);
   }
-  for (const { detail, name } of status.warnings ?? []) {
+  for (const { detail, name } of status.warnings) {
     if (name === 'disk_nearly_full') findings.warn(`replica ${status.id}: ${detail}`);
   }
-  for (const { detail, keyspace } of status.without_write_quorum ?? []) {
+  for (const { detail, keyspace } of status.without_write_quorum) {
     if (targets.some(({ view }) => view.keyspace === keyspace)) findings.omit(`keyspace ${keyspace}: ${detail}`);
   }
 }
@@ -53,7 +53,7 @@ export async function countLoadable(
   findings: Findings,
 ): Promise<number> {
   if (libraries.length === 0) return 0;
-  const present = await librariesOf(client).catch((error: unknown) => {
+  const present = await client.functionLibraries().catch((error: unknown) => {
     if (lacksRights(error)) return null;
     throw error;
   });

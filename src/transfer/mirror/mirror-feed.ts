@@ -1,28 +1,21 @@
 import { Buffer } from 'node:buffer';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { isKvorumError, KvorumError } from '../../base/errors/error.js';
-import type { BackupItem } from '../backup/format/items.js';
-import type { KvorumClient, WatchEvent, WatchOptions } from '../../client/client.js';
+import { KvorumError } from '../../base/errors/error.js';
+import type { WatchEvent, WatchOptions } from '../../client/client.js';
 import type { CollectionType, KeyString } from '../../kv/types.js';
 import { shownKey } from '../shared/key-limits.js';
-import { chosenKeyspace, copyKeyspace } from '../shared/cluster/keyspace-copy.js';
 import type { MirroredKey } from './mirror-target.js';
 
 /** The time for which changes are gathered into one target transaction. */
 const GATHER_MS = 5;
 /** The batch size at which the watch pauses. The changes of one revision always stay together. */
 const BATCH = { changes: 1000, bytes: 4 * 1024 * 1024 };
-/** Without changes the position is refreshed this often: the replicas translate it after a split or an upgrade. */
+/** Without changes the position is refreshed this often: the replicas translate it after a split. */
 const IDLE_MS = 5000;
-
-/** The key of a lock or an election from feature level 7 on. A watch of 0.8 states its first expiry, and no renewal. */
-const QUEUED_KEY = /(lock|election):\{[^{}]+\}:~\d{16}$/;
 
 /** The operations that a feed needs from the source keyspace. */
 export interface FeedSource {
   watch(options: WatchOptions): AsyncIterable<WatchEvent> & { readonly id: string | null };
-  /** Pages of all keys, and the revision of each partition: for replicas of version 0.2.0, whose watches cannot begin with the state. */
-  copy(): AsyncGenerator<readonly BackupItem[], readonly number[], undefined>;
 }
 
 /** Decides about a key that holds a collection: throws to end the feed, or returns to mirror the key as absent. */
@@ -32,17 +25,6 @@ const refuseCollection: OnCollection = (key, type) => {
   const detail = `The key ${shownKey(key)} holds a ${type}, and a mirror copies only strings. --skip-collections leaves such keys out; kvorum export copies them`;
   throw new KvorumError('usage', detail);
 };
-
-/** Adapts a client that is bound to `keyspace`. */
-export function feedSource(client: KvorumClient, keyspace: string): FeedSource {
-  return {
-    watch: (options) => client.watch(options),
-    async *copy() {
-      // For a watch, a key that a MOVE has taken is deleted.
-      return yield* copyKeyspace(client, await chosenKeyspace(client, keyspace), { moving: false });
-    },
-  };
-}
 
 /** The changes of a keyspace in batches. A position is the id of an event of its watch. */
 export class MirrorFeed {
@@ -72,7 +54,7 @@ export class MirrorFeed {
     this.#isSynced = position !== null;
     signal.throwIfAborted();
     signal.addEventListener('abort', () => this.#fail(signal.reason), { once: true });
-    this.#start();
+    this.#pump().catch((error: unknown) => this.#fail(error));
   }
 
   /** The position after the last batch taken. */
@@ -130,15 +112,6 @@ export class MirrorFeed {
     return changes;
   }
 
-  #start(): void {
-    this.#pump()
-      .catch((error: unknown) => {
-        if (isKvorumError(error) && error.code === 'unsupported_operation' && this.#id === null) return this.#copy();
-        throw error;
-      })
-      .catch((error: unknown) => this.#fail(error));
-  }
-
   async #pump(): Promise<void> {
     const start = this.#id === null ? { state: true } : { after: this.#id };
     const watch = this.#source.watch({ prefix: '', ...start, signal: this.#signal });
@@ -153,30 +126,6 @@ export class MirrorFeed {
       this.#onQueued?.();
     }
     throw new KvorumError('watch_ended');
-  }
-
-  async #copy(): Promise<void> {
-    this.#latestId = null;
-    const pages = this.#source.copy();
-    try {
-      let page = await pages.next();
-      for (; page.done !== true; page = await pages.next()) {
-        await this.#waitForCapacity();
-        for (const { chunk, key, revision, values } of page.value) {
-          if (chunk?.index === 0) this.#onCollection(key, chunk.type);
-          // No event reports the renewal of a lease, but one reports its end.
-          for (const { end, expiresAtMs, isLock, source, start } of values)
-            this.#push({ key, revision, value: source.subarray(start, end), expiresAtMs: isLock ? null : expiresAtMs });
-        }
-        this.#onQueued?.();
-      }
-      this.#id = page.value.join(',');
-    } finally {
-      await pages.return([]);
-    }
-    this.#isSynced = true;
-    this.#onQueued?.();
-    this.#start();
   }
 
   async #waitForCapacity(): Promise<void> {
@@ -197,8 +146,7 @@ export class MirrorFeed {
       const type = item?.type;
       if (type !== undefined) this.#onCollection(key, type);
       const value = type === undefined ? (item?.valueBytes ?? null) : null;
-      const expiresAtMs = QUEUED_KEY.test(key) ? null : (item?.expiresAtMs ?? null);
-      return { key, revision: item?.revision ?? revision, value, expiresAtMs };
+      return { key, revision: item?.revision ?? revision, value, expiresAtMs: item?.expiresAtMs ?? null };
     });
     for (const key of keys) this.#push(key);
   }

@@ -79,8 +79,8 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
     ],
   },
   {
-    name: 'queued-waiter-ignores-older-clients',
-    title: 'a waiter overlooks the keys of clients before 0.8',
+    name: 'queued-waiter-ignores-random-keys',
+    title: 'a waiter overlooks the keys of elections with large values',
     rule: 'none',
     test: CLIENT_TEST,
     edits: [

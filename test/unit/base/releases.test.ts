@@ -1,11 +1,6 @@
 import { readFileSync } from 'node:fs';
 import t from 'tap';
-import {
-  COLLECTIONS_MAGIC,
-  LEVEL_3_MAGIC,
-  INCREMENT_MAGIC,
-  LONG_KEYS_MAGIC,
-} from '../../../src/transfer/backup/format/documents.js';
+import { MAGIC } from '../../../src/transfer/backup/format/documents.js';
 import { replicaId } from '../../../src/base/brand.js';
 import {
   PEER_CAPABILITY,
@@ -13,9 +8,6 @@ import {
   peerLacks,
   peerSupports,
   PROTOCOL_VERSIONS,
-  RELEASE_0_2,
-  RELEASE_0_3,
-  RELEASE_0_4,
   RELEASES,
   versionLacks,
   versionSupports,
@@ -29,10 +21,7 @@ t.test('the table ends with this build, and the compatibility tests cover every 
   t.ok(VERSION.startsWith(`${CURRENT_RELEASE.name}.`));
   t.equal(CURRENT_RELEASE.level, SUPPORTED_LEVEL);
   t.strictSame(PROTOCOL_VERSIONS, { min: 3, max: CURRENT_RELEASE.protocol });
-  t.equal(INCREMENT_MAGIC, `KVORUM-BACKUP ${RELEASE_0_2.formats.backup}\n`);
-  t.equal(COLLECTIONS_MAGIC, `KVORUM-BACKUP ${RELEASE_0_3.formats.backup}\n`);
-  t.equal(LEVEL_3_MAGIC, `KVORUM-BACKUP ${RELEASE_0_4.formats.backup}\n`);
-  t.equal(LONG_KEYS_MAGIC, `KVORUM-BACKUP ${CURRENT_RELEASE.formats.backup}\n`);
+  t.equal(MAGIC, `KVORUM-BACKUP ${CURRENT_RELEASE.formats.backup}\n`);
   t.strictSame(
     RELEASES.flatMap(({ commit }) => commit ?? []),
     TESTED_COMMITS,

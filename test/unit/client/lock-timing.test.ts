@@ -80,7 +80,7 @@ class Client implements LockStore {
   /** The number of coming writes that take effect, and fail with `outcome_unknown`. */
   answersToLose = 0;
   hadContact = true;
-  /** Without it the client takes locks as with an older cluster, and as older clients do. */
+  /** Without it the client takes locks with puts, as an election with a large value does. */
   hasLeases: boolean;
   /** True while the replica of the watches hangs. */
   isDeaf = false;
@@ -125,7 +125,7 @@ class Client implements LockStore {
   }
 
   async lease(request: LeaseRequest, onSending: () => void): Promise<{ revision: number }> {
-    if (!this.hasLeases) throw new KvorumError('unsupported_operation');
+    if (!this.hasLeases) throw new KvorumError('value_too_large');
     onSending();
     await this.#travel();
     const key = request.isQueued ? queuedKey(text(request.key), this.#keyspace.revision + 1) : text(request.key);
@@ -226,7 +226,7 @@ function scenarioWith(hasLeases: boolean, name: string, run: Scenario): void {
 
 function scenario(name: string, run: Scenario): void {
   scenarioWith(true, name, run);
-  scenarioWith(false, `${name}, in an older cluster`, run);
+  scenarioWith(false, `${name}, with puts`, run);
 }
 
 for (const ttlMs of [100, 20_000]) {
@@ -386,7 +386,7 @@ scenarioWith(
 
 scenarioWith(
   true,
-  'older clients and newer ones hold a lock in turn, in the order of their arrival',
+  'clients with puts and with queued leases hold a lock in turn, in the order of their arrival',
   async (t, keyspace, a, b) => {
     b.hasLeases = false;
     const events: string[] = [];
@@ -569,8 +569,4 @@ scenarioWith(true, 'registering again deletes nothing, however late the answer i
   await t.rejects(register(a.context, 'service', '', { timeoutMs: 100 }), { code: exactly('lock_timeout') });
   await keyspace.sleep(3000);
   t.strictSame(deleted, [], 'nor if the call is given up');
-});
-
-scenarioWith(false, 'an older cluster refuses a registration', async (t, _, a) => {
-  await t.rejects(register(a.context, 'service', '', {}), { code: exactly('unsupported_operation') });
 });

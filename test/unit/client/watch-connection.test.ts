@@ -115,7 +115,7 @@ t.test('a watch that is not read stops alone, and then goes on without a gap', a
   t.equal(relay.requests.length, 1);
 });
 
-t.test('through a proxy or at an older replica, each watch has its own connection', async (t) => {
+t.test('through a proxy, each watch has its own connection', async (t) => {
   const relay = await relayTo(t, url, (request) => request.replace(WATCHES_PROTOCOL, 'unknown/1'));
   using client = connect({ node: relay.url, ...PATIENT });
   const watches = await opened(client, ['plain:0', 'plain:1']);

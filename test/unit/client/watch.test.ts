@@ -106,16 +106,6 @@ t.test('a watch that is ready knows where it has begun, before its first event i
   t.equal(watch.id, '7');
 });
 
-t.test('a watch with state is not left to replicas that ignore it', async (t) => {
-  const older = begun('7', { revision: 7 });
-  const mixed = await cluster(t, older, begun('7@aa.0.1~', { revision: 7, synced: false }));
-  const watch = mixed.client.watch({ key: 'k', state: true });
-  await watch.ready;
-  t.equal(watch.id, '7@aa.0.1~');
-  const { client } = await cluster(t, older, older);
-  await t.rejects(client.watch({ key: 'k', state: true }).ready, { code: exactly('unsupported_operation') });
-});
-
 t.test('a redirect fails over to the other holders', async (t) => {
   const silent = await fakeReplica(t, () => undefined, 'n2');
   const newcomer = await fakeReplica(t, refuse(410, 'compacted'), 'n3');
@@ -126,20 +116,6 @@ t.test('a redirect fails over to the other holders', async (t) => {
   });
   t.strictSame(await take(client.watch({ key: 'k', after: '7' }), 1), ['8']);
   t.strictSame([silent.seen.length, newcomer.seen.length], [1, 1]);
-});
-
-t.test('where replicas do not name the partitions, a watch is halved until they serve it', async (t) => {
-  const served = new Map([
-    ['partition=0&partitions=2', 1],
-    ['partition=2&partitions=4', 2],
-    ['partition=3&partitions=4', 3],
-  ]);
-  const { client } = await cluster(t, (seen, response, socket) => {
-    const id = served.get(seen.url.replace('/watch?prefix=&', ''));
-    t.equal(seen.headers['last-event-id'], '0');
-    (id === undefined ? refuse(409, 'crosses_partitions') : stream([id], 'wait'))(seen, response, socket);
-  });
-  t.equal((await take(client.watch({ prefix: '', after: '0' }), 3)).at(-1), '0/2=1 2/4=2 3/4=3');
 });
 
 t.test('a watch is divided if the only holder of all its partitions is down', async (t) => {

@@ -1,6 +1,7 @@
 import t from 'tap';
 import type { Status } from '../../../src/client/status.js';
 import { faultsAmong, findingsOf, type Examined } from '../../../src/observe/findings.js';
+import { QUIET_STATUS } from '../../fixtures/status.js';
 import { exactly } from '../../fixtures/patterns.js';
 
 const REPLICAS = ['n1', 'n2', 'n3'].map((id) => ({
@@ -13,19 +14,12 @@ const REPLICAS = ['n1', 'n2', 'n3'].map((id) => ({
 
 function examined(id: string, changed: Partial<Status> | string = {}): Examined {
   const status: Status = {
+    ...QUIET_STATUS,
     id,
-    cluster: 'demo',
-    region: null,
     version: '0.2.0',
-    uptime_ms: 1,
-    ready: true,
-    not_ready: [],
-    draining: false,
-    warnings: [],
     time_ms: 1_000_050,
     keyspaces: [{ keyspace: 'default', engine: 'raft', membership: { voters: ['n1', 'n2', 'n3'] } }],
     replicas: REPLICAS,
-    links: [],
     ...(typeof changed === 'string' ? {} : changed),
   };
   return {

@@ -6,7 +6,6 @@ import { FRAME } from '../../../src/transfer/backup/format/frames.js';
 import { readItems, type BackupItem } from '../../../src/transfer/backup/format/items.js';
 import { assertDefined } from '../../../src/base/assert.js';
 import { exportCluster } from '../../../src/transfer/export/export-source.js';
-import { feedSource } from '../../../src/transfer/mirror/mirror-feed.js';
 import type { MirrorTarget, TargetOptions } from '../../../src/transfer/mirror/mirror-target.js';
 import { runMirror } from '../../../src/transfer/mirror/mirror.js';
 import { readPart } from '../../../src/transfer/shared/cluster/parts.js';
@@ -78,9 +77,16 @@ async function mirrored(t: Test, to: string, targetOf: (options: TargetOptions) 
   const ignore = (): void => undefined;
   const said = { onNotice: ignore, onLeftOut: ignore, onApplied: ignore, onOutage: ignore, onTrouble: ignore };
   const target = targetOf({ ...said, url: to, source: 'nodes/default', silenceMs: PATIENCE_MS, signal });
-  const source = feedSource(kv, 'default');
   await new Promise((onCopied, reject) => {
-    const running = runMirror({ ...said, source, target, full: false, signal, onCopied, probe: () => kv.get('none') });
+    const running = runMirror({
+      ...said,
+      source: kv,
+      target,
+      full: false,
+      signal,
+      onCopied,
+      probe: () => kv.get('none'),
+    });
     running.catch(reject);
     t.teardown(() => (ending.abort(), running));
   });

@@ -1,13 +1,11 @@
 import { once } from 'node:events';
 import type { ServerResponse } from 'node:http';
 import { systemClock } from '../../../base/clock.js';
-import { KvorumError } from '../../../base/errors/error.js';
 import { nextTurn } from '../../../base/timers.js';
 import type { PartHead } from '../../../transfer/backup/format/documents.js';
-import { LONG_KEYS_LEVEL } from '../../../kv/feature-level.js';
 import { framesOf } from '../../../replica/backup-frames.js';
 import { ENGINE_CAPABILITIES } from '../../../replica/capabilities.js';
-import type { KeyKind, StateCopy } from '../../../replica/group-admin.js';
+import type { StateCopy } from '../../../replica/group-admin.js';
 import type { Keyspace, Router } from '../../../replica/router.js';
 import { statusOf } from '../../../replica/routing/keyspace-admin.js';
 import type { Exchange } from '../exchange.js';
@@ -114,20 +112,4 @@ function headOf(router: Router, place: PartPlace, copy: StateCopy, earlier: Earl
 function sinceOf(history: string, revision: number, earlier: EarlierEnd | null): Pick<PartHead, 'history' | 'since'> {
   if (earlier === null || earlier.revision > revision) return { history };
   return (earlier.history ?? history) === history ? { history, since: earlier.revision } : { history };
-}
-
-/** Searches a snapshot for kinds of keys, one step per turn. Rejects if the client has left or the replica stops. */
-export async function kindsIn(
-  exchange: Exchange,
-  copy: StateCopy,
-  wanted: readonly KeyKind[],
-): Promise<readonly KeyKind[]> {
-  const { current = LONG_KEYS_LEVEL } = exchange.router.featureLevel ?? {};
-  const search = copy.search(wanted.filter((kind) => kind !== 'long' || current >= LONG_KEYS_LEVEL));
-  for (;;) {
-    const step = search.next();
-    if (step.done === true) return step.value;
-    await nextTurn();
-    if (exchange.isDraining || exchange.request.raw.socket.destroyed) throw new KvorumError('draining');
-  }
 }

@@ -1,16 +1,14 @@
 import { KvorumError } from '../../../base/errors/error.js';
-import { LIMITS } from '../../../base/limits.js';
 import { sleep } from '../../../base/timers.js';
 import { DecodeError } from '../../../kv/decode-error.js';
 import { PRIVATE_RECORDS_LEVEL } from '../../../kv/feature-level.js';
 import type { KvReader } from '../../../kv/types.js';
 import { LOAD_ID_MAX } from '../../../commands/chunks.js';
 import { readItems } from '../../../transfer/backup/format/items.js';
-import type { KeyKind } from '../../../replica/group-admin.js';
 import type { Keyspace, StateCopy } from '../../../replica/router.js';
 import { hasPrivateRecords } from '../../../replica/routing/collection-load.js';
 import { moveActivityOf, PAUSE_MS_MAX, pauseMoves } from '../../resp/across/move-pause.js';
-import { kindsIn, placeOf, streamBackup, type EarlierEnd, type PartPlace } from '../operations/backup-stream.js';
+import { placeOf, streamBackup, type EarlierEnd, type PartPlace } from '../operations/backup-stream.js';
 import { catchUp } from '../operations/catch-up.js';
 import { statusOf } from '../../../replica/routing/keyspace-admin.js';
 import { mediaType } from '../schema/body.js';
@@ -28,7 +26,6 @@ const BYTES = 'application/octet-stream';
 const CHECKPOINT_MS = 600_000;
 /** The wait for keys in transit. It outlasts the two sweeps that settle an abandoned MOVE. */
 const TRANSIT = { firstDelayMs: 20, pauseMs: 2000, waitMs: 30_000 } as const;
-const KEY_KINDS: readonly KeyKind[] = ['collection', 'long'];
 
 export const KEYSPACE = converted(
   queryText('keyspace', { description: 'Or one partition of it, as orders/3. Without it the default keyspace' }),
@@ -44,16 +41,7 @@ const { body: SINCE_QUERY = {}, read: readSince } = integer('since', {
 const SINCE: Field<number | undefined> = { query: SINCE_QUERY, read: readSince };
 const HISTORY = queryText('history', { description: 'The history that the base backup records for that revision' });
 
-const COLLECTIONS = queryFlag('collections', {
-  description: 'The client reads backup format 3. Without it, a partition that holds a collection is refused',
-});
-const EXPIRING_FIELDS = queryFlag('expiring_fields', {
-  description: 'The client reads backup format 4. Without it, a partition that holds an expiring hash field is refused',
-});
-const LONG_KEYS = queryFlag('long_keys', {
-  description:
-    'The client reads backup format 5. Without it, a partition that holds a key above 1,900 bytes is refused',
-});
+const IGNORED = { description: 'Has no effect. The CLI of 0.9 sends it' };
 const LOAD = inQuery(
   integer('load', {
     minimum: 1,
@@ -156,58 +144,17 @@ function setPause(exchange: Exchange, keyspace: Keyspace, pauseMs: number): void
   exchange.jsonLater(pauseMoves(exchange.router, keyspace, pauseMs).then(() => ({ pause_ms: pauseMs })));
 }
 
-/** The kinds of data beyond format 2 that a snapshot holds, or that a client can read. */
-interface Contents {
-  readonly collections: boolean;
-  readonly expiring_fields: boolean;
-  readonly long_keys: boolean;
+interface Reads {
+  readonly moving: boolean | undefined;
+  readonly queued: boolean;
 }
-
-type Reads = Contents & { readonly moving: boolean | undefined; readonly queued: boolean };
 
 function backup(exchange: Exchange, keyspace: Keyspace, earlier: EarlierEnd | null, reads: Reads): void {
   // A client that does not say `moving` may be a mirror, which must not get such keys, or a backup, which must.
   const take = reads.moving === undefined ? withSettledCopy : withCopy;
-  take(exchange, keyspace, (copy, place) => {
-    exchange.later(refuseUnread(exchange, copy, place, reads), () =>
-      streamBackup(exchange, place, copy, earlier, { withMoving: reads.moving !== false, isQueued: reads.queued }),
-    );
-  });
-}
-
-/** Rejects, and closes the copy, if it holds a kind of data that the client cannot read and would take for damage. */
-async function refuseUnread(exchange: Exchange, copy: StateCopy, place: PartPlace, reads: Reads): Promise<void> {
-  const refuse = (what: string, flag: keyof Contents): never => {
-    const detail = `Keyspace ${place.keyspace} holds ${what}, which this client cannot copy: upgrade it, or ask with ${flag}=true`;
-    throw new KvorumError('unsupported_operation', detail);
-  };
-  try {
-    const unread = KEY_KINDS.filter((kind) => !(kind === 'long' ? reads.long_keys : reads.collections));
-    const found = await kindsIn(exchange, copy, unread);
-    if (found.includes('collection')) refuse('hashes, lists, sets, sorted sets or streams', 'collections');
-    if (found.includes('long')) refuse(`keys of more than ${LIMITS.shortKeyBytes} bytes`, 'long_keys');
-    if (!reads.expiring_fields && copy.hasExpiringFields()) refuse('expiring hash fields', 'expiring_fields');
-  } catch (error) {
-    copy.close();
-    throw error;
-  }
-}
-
-async function contentsOf(exchange: Exchange, copy: StateCopy): Promise<Contents> {
-  const expiring = copy.hasExpiringFields();
-  const found = await kindsIn(exchange, copy, KEY_KINDS);
-  return {
-    collections: expiring || found.includes('collection'),
-    expiring_fields: expiring,
-    long_keys: found.includes('long'),
-  };
-}
-
-function probe(exchange: Exchange, keyspace: Keyspace): void {
-  withCopy(exchange, keyspace, (copy) => {
-    const found = contentsOf(exchange, copy).finally(() => copy.close());
-    exchange.later(found, (contents) => exchange.json(200, contents));
-  });
+  take(exchange, keyspace, (copy, place) =>
+    streamBackup(exchange, place, copy, earlier, { withMoving: reads.moving !== false, isQueued: reads.queued }),
+  );
 }
 
 function restore(exchange: Exchange, keyspace: Keyspace, mode: RestoreMode): void {
@@ -236,9 +183,9 @@ export const BACKUP_ROUTES: readonly RouteSpec[] = [
       keyspace: KEYSPACE,
       since: SINCE,
       history: HISTORY,
-      collections: COLLECTIONS,
-      expiringFields: EXPIRING_FIELDS,
-      longKeys: LONG_KEYS,
+      collections: queryFlag('collections', IGNORED),
+      expiringFields: queryFlag('expiring_fields', IGNORED),
+      longKeys: queryFlag('long_keys', IGNORED),
       moving: MOVING,
       queued: QUEUED,
     },
@@ -246,32 +193,20 @@ export const BACKUP_ROUTES: readonly RouteSpec[] = [
       200: { description: 'Frames', content: { [BYTES]: { schema: { type: 'string', format: 'binary' } } } },
       307: part.json('A replica that holds the partition', { location: part.TEXT }),
     }),
-    handle: (exchange, { collections, expiringFields, history, keyspace, longKeys, moving, queued, since }) =>
-      backup(exchange, keyspace, since === undefined ? null : { revision: since, history }, {
-        collections,
-        expiring_fields: expiringFields,
-        long_keys: longKeys,
-        moving,
-        queued,
-      }),
+    handle: (exchange, { history, keyspace, moving, queued, since }) =>
+      backup(exchange, keyspace, since === undefined ? null : { revision: since, history }, { moving, queued }),
   }),
   route('GET', '/admin/backup/collections', {
     id: 'holdsCollections',
     needs: 'admin',
     tag: 'admin',
-    summary:
-      'Whether a backup of a keyspace, or of one partition, would hold a collection, an expiring hash field, or a key above 1,900 bytes',
-    description: 'It decides the format version of a backup file. The replica may have to read all keys.',
+    summary: 'The kinds of data that a backup may hold',
+    description: 'The CLI of 0.9 chooses the format of its file by the answer. With every kind, it writes the newest.',
     fields: { keyspace: KEYSPACE },
-    response: part.responses([400, 404, 503], {
-      200: part.json('The result of the search', {
-        collections: part.FLAG,
-        expiring_fields: part.FLAG,
-        long_keys: part.FLAG,
-      }),
-      307: part.json('A replica that holds the partition', { location: part.TEXT }),
+    response: part.responses([400, 404], {
+      200: part.json('Every kind', { collections: part.FLAG, expiring_fields: part.FLAG, long_keys: part.FLAG }),
     }),
-    handle: (exchange, { keyspace }) => probe(exchange, keyspace),
+    handle: (exchange) => exchange.json(200, { collections: true, expiring_fields: true, long_keys: true }),
   }),
   route('GET', '/admin/backup/moves', {
     id: 'moveActivity',
@@ -322,7 +257,6 @@ export const BACKUP_ROUTES: readonly RouteSpec[] = [
     }),
     handle: (exchange, { importing, keyspace, load }) => restore(exchange, keyspace, { load, isImporting: importing }),
   }),
-  // A route of its own, because an older replica would ignore a parameter and overwrite the keys.
   route('POST', '/admin/restore/missing', {
     id: 'restoreMissing',
     needs: 'admin',

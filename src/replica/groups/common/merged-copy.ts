@@ -1,16 +1,14 @@
 import type { BackupItem } from '../../../transfer/backup/format/items.js';
 import { assertDefined } from '../../../base/assert.js';
-import { LIMITS } from '../../../base/limits.js';
 import type { PlainRule } from '../../../config/topology.js';
 import { chunksOf } from '../../../kv/collections/chunk-copy.js';
 import { collectionIn } from '../../../kv/collections/open-collection.js';
 import { DottedKv } from '../../../kv/dotted/index.js';
-import type { GroupReader } from '../../../kv/merged/reader.js';
 import { chunksOfGenerations } from '../../../kv/merged/unarranged.js';
 import type { KvBase } from '../../../kv/records.js';
 import type { Item, KeyString } from '../../../kv/types.js';
 import type { SnapshotSource } from '../../../storage/storage.js';
-import type { CopiedCollection, KeyKind, StateCopy } from '../../group-admin.js';
+import type { CopiedCollection, StateCopy } from '../../group-admin.js';
 
 const PAGE = { end: null, limit: 1024, maxBytes: 4 * 1024 * 1024 } as const;
 
@@ -31,8 +29,6 @@ export function copyOfMerged(source: SnapshotSource, conflicts: PlainRule, nowMs
       start = page.next;
       return page.items.map(([key, item]) => copyOfItem(base, kv, key, item));
     },
-    search: (wanted) => search(reader, wanted),
-    hasExpiringFields: () => false,
     close: () => source.close(),
   };
 }
@@ -51,15 +47,4 @@ function copyOfItem(
       ? chunksOf(() => collectionIn(base, key, item), expiresAtMs)
       : chunksOfGenerations(merged, key, reader.nowMs, { type, expiresAtMs });
   return { key, revision, type, expiresAtMs, chunks };
-}
-
-function* search(reader: GroupReader, wanted: readonly KeyKind[]): Generator<void, readonly KeyKind[], undefined> {
-  const missing = new Set(wanted);
-  for (let start: KeyString | null = ''; start !== null && missing.size > 0; yield) {
-    const { items, next } = reader.scanOutlines({ ...PAGE, start });
-    if (items.some(([key]) => key.length > LIMITS.shortKeyBytes)) missing.delete('long');
-    if (items.some(([, { type }]) => type !== undefined)) missing.delete('collection');
-    start = next;
-  }
-  return wanted.filter((kind) => !missing.has(kind));
 }

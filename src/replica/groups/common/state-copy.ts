@@ -1,11 +1,7 @@
 import { assertDefined } from '../../../base/assert.js';
 import type { GroupId } from '../../../base/brand.js';
-import { LIMITS } from '../../../base/limits.js';
-import { STAGING_PREFIX } from '../../../commands/chunks.js';
-import { COLLECTIONS_LEVEL } from '../../../commands/table.js';
 import type { CollectionChunk } from '../../../kv/collections/chunk.js';
 import { chunksOf } from '../../../kv/collections/chunk-copy.js';
-import { storesExpiringFields } from '../../../kv/collections/field-expiry.js';
 import { collectionIn } from '../../../kv/collections/open-collection.js';
 import { isTombstone, versionsOf, type DottedItem } from '../../../kv/dotted/item.js';
 import { decodeDottedMeta } from '../../../kv/dotted/meta.js';
@@ -14,32 +10,25 @@ import { itemRecords } from '../../../kv/dotted/records.js';
 import { LOCK_MARK_LEVEL } from '../../../kv/feature-level.js';
 import { holdsLock, prolonged } from '../../../kv/locks.js';
 import { IMPORT_MODE, recordOf } from '../../../kv/private-records.js';
-import { decodeItem, decodeMeta, PREFIX, PREFIX_END, type KvBase } from '../../../kv/records.js';
+import { decodeItem, decodeMeta, PREFIX } from '../../../kv/records.js';
 import type { KeyString } from '../../../kv/types.js';
 import type { BackupItem } from '../../../transfer/backup/format/items.js';
 import { SnapshotChunkReader } from '../../../storage/checkpoint/snapshot-chunks.js';
 import type { SnapshotSource } from '../../../storage/storage.js';
 import { copyOfMerged } from './merged-copy.js';
-import type { CopiedCollection, KeyKind, StateCopy } from '../../group-admin.js';
+import type { CopiedCollection, StateCopy } from '../../group-admin.js';
 import { movingKeysIn } from './moving-keys.js';
-
-type Contents = Pick<StateCopy, 'hasExpiringFields' | 'search'>;
 
 const EMPTY: Omit<StateCopy, 'history'> = {
   revision: 0,
   keys: 0,
   next: () => null,
-  search: () => ({ next: () => ({ done: true, value: [] }) }),
-  hasExpiringFields: () => false,
   close: () => undefined,
 };
-/** The bounds of one step of the search, which takes a few milliseconds. */
-const SEARCH_STEP = { keys: 4096, bytes: 4 * 1024 * 1024 } as const;
 
 type Copied = BackupItem | CopiedCollection;
 type Decode = (key: KeyString, record: Uint8Array) => Copied | null;
-type KindTest = (kind: KeyKind, recordKey: string, record: Uint8Array) => boolean;
-type CopyFacts = Pick<StateCopy, 'history' | 'keys' | 'revision'> & Contents;
+type CopyFacts = Pick<StateCopy, 'history' | 'keys' | 'revision'>;
 
 export function copyOfOrdered(source: SnapshotSource | null, group: GroupId): StateCopy {
   // The history ignores the suffix that a moved partition has on each replica (`….2/0`). A recreated keyspace has other
@@ -51,7 +40,6 @@ export function copyOfOrdered(source: SnapshotSource | null, group: GroupId): St
   const { downtimeMs = 0, level = 0, revision, size, unmarkedRevision = 0 } = decodeMeta(source.mark.meta);
   const unmarked = level >= LOCK_MARK_LEVEL ? unmarkedRevision : Number.POSITIVE_INFINITY;
   const base = assertDefined(source.reader, 'a snapshot of pairs has a reader');
-  const contents = contentsOf(base, level);
   const decode = (key: KeyString, record: Uint8Array): Copied => {
     const item = prolonged(decodeItem(key, record), downtimeMs);
     const { end, expiresAtMs = null, modRevision, source: bytes, start, type } = item;
@@ -70,63 +58,8 @@ export function copyOfOrdered(source: SnapshotSource | null, group: GroupId): St
         revision: revision + 1,
       }),
     }));
-  const copy = new RecordCopy(source, { revision, keys: size, history, ...contents }, PREFIX.data, decode);
+  const copy = new RecordCopy(source, { revision, keys: size, history }, PREFIX.data, decode);
   return Object.assign(copy, { moving, isImporting: base.has(PREFIX.element + recordOf(IMPORT_MODE)) });
-}
-
-function contentsOf(base: KvBase, level: number): Contents {
-  const hasCollections = level >= COLLECTIONS_LEVEL;
-  const isOfKind: KindTest = (kind, key, record) =>
-    kind === 'long' ? isLong(key, PREFIX.data) : decodeItem(key, record).type !== undefined;
-  return {
-    search(wanted) {
-      const possible = wanted.filter((kind) => hasCollections || kind !== 'collection');
-      return searchRange(base, [PREFIX.data, PREFIX_END.data], possible, isOfKind);
-    },
-    hasExpiringFields() {
-      if (!hasCollections) return false;
-      const [mark] = base.range(PREFIX.fieldExpiry, PREFIX_END.fieldExpiry);
-      return mark !== undefined || stagesExpiringFields(base);
-    },
-  };
-}
-
-function isLong(recordKey: string, prefix: string): boolean {
-  return recordKey.length - prefix.length > LIMITS.shortKeyBytes;
-}
-
-/** A hash that is being loaded below feature level 5 is a key without a mark. Staging keys are few; with too many to read, any may be one. */
-function stagesExpiringFields(base: KvBase): boolean {
-  const start = PREFIX.data + STAGING_PREFIX;
-  let keys = 0;
-  for (const [key, record] of base.range(start, `${start}\xff`)) {
-    if (++keys > SEARCH_STEP.keys || storesExpiringFields(decodeItem(key, record))) return true;
-  }
-  return false;
-}
-
-/** No cursor stays open between two steps, since the store may be closed meanwhile. */
-function* searchRange(
-  base: KvBase,
-  [first, end]: readonly [string, string],
-  wanted: readonly KeyKind[],
-  isOfKind: KindTest,
-): Generator<void, readonly KeyKind[], undefined> {
-  const missing = new Set(wanted);
-  for (let start: string | null = first; start !== null && missing.size > 0; yield) {
-    const records: Iterable<readonly [string, Uint8Array]> = base.range(start, end);
-    start = null;
-    let [keys, bytes] = [0, 0];
-    for (const [key, record] of records) {
-      for (const kind of missing) if (isOfKind(kind, key, record)) missing.delete(kind);
-      if (missing.size === 0) return wanted;
-      bytes += key.length + record.length;
-      if (++keys < SEARCH_STEP.keys && bytes < SEARCH_STEP.bytes) continue;
-      start = `${key}\0`;
-      break;
-    }
-  }
-  return wanted.filter((kind) => !missing.has(kind));
 }
 
 /**
@@ -138,15 +71,9 @@ export function copyOfLeaderless(source: SnapshotSource | null, nowMs = 0): Stat
   const { conflicts, counter, merged, origins, size } = decodeDottedMeta(source.mark.meta);
   if (merged !== undefined) return copyOfMerged(source, conflicts, nowMs);
   const records = itemRecords(new Origins(origins));
-  const { prefix, prefixEnd } = records;
+  const { prefix } = records;
   const decode: Decode = (key, record) => itemOf(key, records.decode(key, record));
-  const base = assertDefined(source.reader, 'a snapshot of pairs has a reader');
-  const isCopiedLong: KindTest = (_kind, key, record) =>
-    isLong(key, prefix) && decode(key.slice(prefix.length), record) !== null;
-  const search: StateCopy['search'] = (wanted) =>
-    searchRange(base, [prefix, prefixEnd], wanted.includes('long') ? ['long'] : [], isCopiedLong);
-  const facts = { revision: counter, keys: size, history: '', search, hasExpiringFields: () => false };
-  return new RecordCopy(source, facts, prefix, decode);
+  return new RecordCopy(source, { revision: counter, keys: size, history: '' }, prefix, decode);
 }
 
 function itemOf(key: KeyString, item: DottedItem): BackupItem | null {
@@ -163,26 +90,17 @@ class RecordCopy implements StateCopy {
   readonly revision: number;
   readonly keys: number;
   readonly history: string;
-  readonly search: StateCopy['search'];
-  readonly hasExpiringFields: StateCopy['hasExpiringFields'];
   readonly #source: SnapshotSource;
   readonly #reader = new SnapshotChunkReader();
   readonly #prefix: string;
   readonly #decode: Decode;
   #isPast = false;
 
-  constructor(
-    source: SnapshotSource,
-    { hasExpiringFields, history, keys, revision, search }: CopyFacts,
-    prefix: string,
-    decode: Decode,
-  ) {
+  constructor(source: SnapshotSource, { history, keys, revision }: CopyFacts, prefix: string, decode: Decode) {
     this.#source = source;
     this.revision = revision;
     this.keys = keys;
     this.history = history;
-    this.search = search;
-    this.hasExpiringFields = hasExpiringFields;
     this.#prefix = prefix;
     this.#decode = decode;
   }

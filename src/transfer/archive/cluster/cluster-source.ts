@@ -134,14 +134,8 @@ function pingUntilStopped({ caller }: Endpoint, onSilent: () => void): () => voi
 
 /** The most telling error of a request that no replica has served. */
 function failureOf(errors: readonly KvorumError[]): KvorumError {
-  const others = errors.filter(({ code }) => code !== 'route_not_found');
-  const answered = others.find(({ code }) => code !== 'cannot_connect');
-  if (answered !== undefined) return answered;
-  if (others.length < errors.length) {
-    const detail = 'The replicas run a release without archives: upgrade all of them';
-    return new KvorumError(others.length === 0 ? 'unsupported_operation' : 'busy', detail);
-  }
-  return others[0] ?? new KvorumError('not_member', 'No replica holds the partition at the moment');
+  const answered = errors.find(({ code }) => code !== 'cannot_connect');
+  return answered ?? errors[0] ?? new KvorumError('not_member', 'No replica holds the partition at the moment');
 }
 
 async function snapshotOf(response: IncomingMessage): Promise<PartitionSnapshot> {

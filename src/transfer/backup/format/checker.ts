@@ -5,10 +5,6 @@ import { DecodeError } from '../../../kv/decode-error.js';
 import { checkedUsers } from './access.js';
 import { ChunkSequence } from './chunks.js';
 import {
-  COLLECTIONS_MAGIC,
-  LEVEL_3_MAGIC,
-  INCREMENT_MAGIC,
-  LONG_KEYS_MAGIC,
   MAGIC,
   readDocument,
   type BackupEnd,
@@ -204,7 +200,7 @@ function checkParts(keyspace: string, parts: readonly PartSummary[]): void {
 
 function checkMagic(start: Buffer): void {
   const found = start.toString('latin1', 0, MAGIC.length);
-  if ([MAGIC, INCREMENT_MAGIC, COLLECTIONS_MAGIC, LEVEL_3_MAGIC, LONG_KEYS_MAGIC].includes(found)) return;
+  if (/^KVORUM-BACKUP [1-5]\n$/.test(found)) return; // Each format includes the lower ones.
   const format = /^KVORUM-BACKUP (\S+)/.exec(found)?.[1];
   if (format === undefined || found.length < MAGIC.length)
     throw damaged('is not a Kvorum backup file: its header is missing');

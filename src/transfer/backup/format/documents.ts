@@ -2,16 +2,8 @@ import type { EngineName } from '../../../config/topology.js';
 import { damaged, type Frame } from './frames.js';
 import type { ClusterSettings, SavedAccess } from './settings.js';
 
-/** The first 16 bytes of a full backup, ending in the format version. */
-export const MAGIC = 'KVORUM-BACKUP 1\n';
-/** The first 16 bytes of an incremental backup; versions without that feature refuse it. */
-export const INCREMENT_MAGIC = 'KVORUM-BACKUP 2\n';
-/** The first 16 bytes of a backup, full or incremental, that holds collections. */
-export const COLLECTIONS_MAGIC = 'KVORUM-BACKUP 3\n';
-/** The first 16 bytes of a backup, full or incremental, that holds expiring hash fields or function libraries. */
-export const LEVEL_3_MAGIC = 'KVORUM-BACKUP 4\n';
-/** The first 16 bytes of a backup, full or incremental, that holds a key above `LIMITS.shortKeyBytes`. */
-export const LONG_KEYS_MAGIC = 'KVORUM-BACKUP 5\n';
+/** The first 16 bytes of a backup, ending in the format version. */
+export const MAGIC = 'KVORUM-BACKUP 5\n';
 
 /** The settings needed to recreate a keyspace. */
 export interface KeyspaceSettings {

@@ -2,12 +2,12 @@ import { Buffer } from 'node:buffer';
 import type { BackupItem } from '../format/items.js';
 import { keyspaceIn } from '../format/settings.js';
 import { systemClock } from '../../../base/clock.js';
-import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
+import { KvorumError } from '../../../base/errors/error.js';
 import type { RestoredItems } from '../../../client/admin.js';
 import type { KvorumClient } from '../../../client/client.js';
 import { hasReleasedForm } from '../../../kv/locks.js';
 import { itemsOf, type BackupChain } from '../backup-chain.js';
-import { CollectionSupport, hasLeader } from '../../shared/collection-support.js';
+import { collectionRefusal, hasLeader } from '../../shared/collection-support.js';
 import type { RestoringClient } from '../../shared/cluster/frame-sender.js';
 import { isCheckpointItem, keyspacesMarkedBy05, UNFINISHED_05 } from '../../import/follow/legacy/marks.js';
 import {
@@ -78,7 +78,6 @@ export async function restoreBackup(
   const { summary } = chain;
   for (const warning of chain.warnings ?? []) warn(warning);
   await clusterTimeOf(login.client());
-  if (missing) await checkKeeping(login.client());
   const { names, unwritten } = await createDatabases(login.client(), options.names);
   const target = await settingsOf(login.client());
   if (options.keys) await checkCollections(login.client(), summary, names);
@@ -161,20 +160,8 @@ async function holdsKeys(client: KvorumClient, prefix?: string): Promise<boolean
 /** A client whose restores keep the keys that exist. */
 function keeping(client: KvorumClient): RestoringClient {
   return {
-    restoreItems: (keyspace, items, options) =>
-      client.restoreItems(keyspace, items, { ...options, missing: true }).catch((error: unknown) => {
-        if (!isKvorumError(error) || error.code !== 'route_not_found') throw error;
-        const detail = 'A replica runs a version without --missing: upgrade all replicas. No key was replaced';
-        throw new KvorumError('unsupported_operation', detail);
-      }),
+    restoreItems: (keyspace, items, options) => client.restoreItems(keyspace, items, { ...options, missing: true }),
   };
-}
-
-/** Sends an empty frame, so that a cluster of an older version is refused before anything is created. */
-async function checkKeeping(client: KvorumClient): Promise<void> {
-  const views = await withRetries(RETRY_TIMEOUT_MS, () => client.keyspaces());
-  for (const { keyspace } of views.slice(0, 1))
-    await withRetries(RETRY_TIMEOUT_MS, () => keeping(client).restoreItems(keyspace, new Uint8Array(0)));
 }
 
 /** Writes all items of the backup as ordinary client writes. */
@@ -230,11 +217,11 @@ async function checkCollections(
 ): Promise<void> {
   const saved = parts.filter(({ collections = 0, keyspace }) => collections > 0 && names.has(keyspace));
   if (saved.length === 0) return;
-  const support = await withRetries(RETRY_TIMEOUT_MS, () => CollectionSupport.of(client));
+  const views = await withRetries(RETRY_TIMEOUT_MS, () => client.keyspaces());
   for (const { expiring_fields: expiring = 0, keyspace, lists_and_streams: ordered = 0 } of saved) {
-    const refusal = support.refusal(names.get(keyspace) ?? keyspace, expiring > 0, ordered > 0);
+    const refusal = collectionRefusal(views, names.get(keyspace) ?? keyspace, expiring > 0, ordered > 0);
     if (refusal === null) continue;
-    const detail = `The backup has hashes, lists, sets, sorted sets or streams in keyspace ${keyspace}, and ${refusal.reason}. Nothing was restored`;
-    throw new KvorumError(refusal.code, detail);
+    const detail = `The backup has hashes, lists, sets, sorted sets or streams in keyspace ${keyspace}, and ${refusal}. Nothing was restored`;
+    throw new KvorumError('unsupported_by_engine', detail);
   }
 }

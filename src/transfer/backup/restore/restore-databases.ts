@@ -44,7 +44,7 @@ export async function createDatabases(
   const unwritten: string[] = [];
   for (const { database, saved } of databases) {
     const { keyspace } = await withRetries(RETRY_TIMEOUT_MS, () => client.database(database));
-    // Older replicas do not list numbers.
+    // A keyspace may have taken the number since the list was read.
     if (parseDatabaseName(keyspace) === null) throw taken(saved, database, keyspace);
     targets.set(saved, keyspace);
     if (!present.some((view) => view.keyspace === keyspace)) unwritten.push(keyspace);

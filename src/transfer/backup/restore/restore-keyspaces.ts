@@ -4,7 +4,6 @@ import { isKvorumError } from '../../../base/errors/error.js';
 import type { KvorumClient } from '../../../client/client.js';
 import { RETRY_TIMEOUT_MS, withRetries } from '../../shared/retries.js';
 import { parseDatabaseName } from '../../../base/databases.js';
-import { systemClock } from '../../../base/clock.js';
 import { checkClock, revisionFloor } from '../../../base/revision-floor.js';
 import { hasLeader } from '../../shared/collection-support.js';
 import type { BoundOptions } from '../../../base/eviction.js';
@@ -57,7 +56,7 @@ export async function createKeyspace(
     if (!isKvorumError(error)) throw error;
     if (error.code === 'keyspace_exists') return; // The response to an earlier attempt was lost.
     const { database, ...unnumbered } = options;
-    // The number is taken, or the cluster is being upgraded. `compareNumbers` warns of the one that the keyspace gets.
+    // The number is taken. `compareNumbers` warns of the one that the keyspace gets.
     if (database !== undefined && /database/i.test(error.message))
       return await createKeyspace(client, name, unnumbered, warn);
     if (error.code === 'bad_request' && !('writeQuorum' in options) && error.message.includes(`${name}.writeQuorum`)) {
@@ -175,8 +174,7 @@ export function revisionAfter(
 
 /** The time by the clocks of the cluster, which are more often right than the operator's. Throws if it is certainly wrong. */
 export async function clusterTimeOf(client: KvorumClient): Promise<number> {
-  const status = await withRetries(RETRY_TIMEOUT_MS, () => client.status());
-  const nowMs = status.cluster_time_ms ?? systemClock.wallMs();
+  const { cluster_time_ms: nowMs } = await withRetries(RETRY_TIMEOUT_MS, () => client.status());
   checkClock(nowMs, 'the cluster');
   return nowMs;
 }

@@ -20,8 +20,7 @@ export interface UserCircumstances {
   readonly wanted: boolean | undefined;
   /** Whether the whole backup is restored, with no keyspace selected or renamed. */
   readonly isWhole: boolean;
-  /** `access` is absent where the cluster's version cannot restore users. */
-  readonly target: Pick<ClusterSettings, 'protected'> & Partial<Pick<ClusterSettings, 'access'>>;
+  readonly target: Pick<ClusterSettings, 'access' | 'protected'>;
 }
 
 export interface UserPlan extends SavedUsers {
@@ -55,11 +54,6 @@ export function planUsers(
       return none(`The users of the backup (${namesOf(access.users)}) are not restored; --users adds them. ${OPEN}`);
     return wanted === undefined && isWhole ? none(...leftOut(target.access, access)) : none();
   }
-  if (target.access === undefined) {
-    const detail =
-      'The backup holds users, which this version of the cluster cannot restore: upgrade it, or go without them by --no-users';
-    throw new KvorumError('unsupported_operation', detail);
-  }
   const plan = missingIn(target.access, access);
   const { takes_denials: takesDenials = false, takes_rules: takesRules = false } = target.access;
   const restricted = plan.users.filter(
@@ -71,8 +65,8 @@ export function planUsers(
 }
 
 /** The warning about the users and tokens that `--users` would add, if there are any. */
-function leftOut(present: SavedUsers | undefined, saved: SavedUsers): readonly string[] {
-  const { tokens, users } = missingIn(present ?? { users: [], tokens: [] }, saved);
+function leftOut(present: SavedUsers, saved: SavedUsers): readonly string[] {
+  const { tokens, users } = missingIn(present, saved);
   const owners = saved.users.filter(({ name }) => tokens.some(({ user }) => user === name));
   const parts = [
     ...(users.length > 0 ? [`the users ${namesOf(users)}`] : []),

@@ -4,9 +4,8 @@ import { Checkpoint } from '../applier/checkpoint.js';
 import { Databases, isImporting } from '../applier/databases.js';
 import { adoptOrphans, completeBatch, handOver, NO_CHECKPOINT } from '../applier/finish.js';
 import { readJournal } from '../applier/journal.js';
-import { PRIVATE_RECORDS_LEVEL } from '../../../kv/feature-level.js';
 import { warnOfStored } from '../bound-tally.js';
-import { CollectionSupport, hasLeader } from '../../shared/collection-support.js';
+import { hasLeader } from '../../shared/collection-support.js';
 import { withRetries } from '../../shared/retries.js';
 import { largestAccounts } from './accounts.js';
 import { RETRY_MS, type FollowContext } from './context.js';
@@ -17,8 +16,7 @@ import { HttpTarget } from './target.js';
 /** Returns false if no import was unfinished. */
 export async function finishWithoutSource(context: FollowContext): Promise<boolean> {
   using cluster = new HttpTarget(context);
-  const { level } = await withRetries(RETRY_MS, () => CollectionSupport.of(context.client));
-  const mayHaveRecords = level >= PRIVATE_RECORDS_LEVEL && context.targets.chosen(0).hasLeader;
+  const mayHaveRecords = context.targets.chosen(0).hasLeader;
   const hasFinished = mayHaveRecords && (await finishImport(cluster, context));
   return (await finishImportOf05(cluster, context)) || hasFinished;
 }

@@ -1,8 +1,7 @@
 /** Finds the obstacles to `--follow` without writing, for the dry run and for the run itself. */
 import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
 import { CALLS } from '../../../commands/table.js';
-import { PRIVATE_RECORDS_LEVEL } from '../../../kv/feature-level.js';
-import { CollectionSupport, hasLeader } from '../../shared/collection-support.js';
+import { hasLeader } from '../../shared/collection-support.js';
 import type { Findings } from '../../shared/findings.js';
 import { barText } from '../../shared/progress.js';
 import { redisCliLine } from '../../shared/redis-advice.js';
@@ -31,12 +30,6 @@ export async function checkCluster({ client, targets }: FollowContext): Promise<
     throw new KvorumError(
       'follow_stopped',
       '--follow needs a raft or semisync default keyspace. Stop the writers, and import without --follow',
-    );
-  const { level } = await CollectionSupport.of(client);
-  if (level < PRIVATE_RECORDS_LEVEL)
-    throw new KvorumError(
-      'follow_stopped',
-      `--follow needs feature level ${PRIVATE_RECORDS_LEVEL}, and the cluster has ${level}. Upgrade all replicas to 0.6 or later and start them, or stop the writers and import without --follow. With replicas of 0.5, the kvorum command of 0.5 can also follow`,
     );
   if ((await keyspacesMarkedBy05(client, targets.connect)).length > 0)
     throw new KvorumError('follow_stopped', UNFINISHED_05);

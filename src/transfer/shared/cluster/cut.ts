@@ -126,7 +126,7 @@ async function drain(client: KvorumClient, names: readonly string[], timeoutMs: 
   }
 }
 
-/** Reads the moves of all partitions, again if one is split meanwhile. Replicas before 0.6 report none. */
+/** Reads the moves of all partitions, again if one is split meanwhile. */
 async function survey(client: KvorumClient, names: readonly string[]): Promise<Survey> {
   const ask = async (part: Part): Promise<Part & MoveActivity> => {
     const activity = await askForPart(client, part.name, () => client.moveActivity(part.name));
@@ -137,12 +137,7 @@ async function survey(client: KvorumClient, names: readonly string[]): Promise<S
     const ordered = views.filter(({ engine }) => ENGINE_CAPABILITIES[engine as EngineName].order);
     // Without names, even one keyspace counts, since a MOVE may create its destination.
     if (names.length > 0 && ordered.length < 2) return { views, parts: [] };
-    try {
-      return { views, parts: await inBatches(ordered.flatMap(partsOf), ask) };
-    } catch (error) {
-      if (!isKvorumError(error) || error.code !== 'route_not_found') throw error;
-      return { views, parts: [] };
-    }
+    return { views, parts: await inBatches(ordered.flatMap(partsOf), ask) };
   };
   // Outside the retries, a wrong address or name fails at once.
   const listed = [await namedKeyspaces(client, names)];

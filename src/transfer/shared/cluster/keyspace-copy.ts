@@ -22,26 +22,23 @@ export async function chosenKeyspace(client: KvorumClient, name: string | undefi
 }
 
 /**
- * Yields all keys of a keyspace in pages, each partition from a consistent snapshot, and returns the snapshots'
- * revisions. A concurrent split renumbers partition p as 2p and 2p + 1, which both continue from its revision.
+ * Yields all keys of a keyspace in pages, each partition from a consistent snapshot. A concurrent split
+ * renumbers partition p as 2p and 2p + 1.
  */
 export async function* copyKeyspace(
   client: KvorumClient,
   view: KeyspaceView,
   options: CopyOptions = {},
-): AsyncGenerator<readonly BackupItem[], readonly number[], undefined> {
+): AsyncGenerator<readonly BackupItem[], void, undefined> {
   const { keyspace } = view;
-  let revisions: number[] = [];
-  for (let { partitions } = view; revisions.length < partitions;) {
-    const found = yield* copyPartition(client, keyspace, revisions.length, partitions, options);
-    const factor = found.partitions / partitions;
+  for (let [done, partitions] = [0, view.partitions]; done < partitions;) {
+    const found = yield* copyPartition(client, keyspace, done, partitions, options);
+    const factor = found / partitions;
     if (!Number.isInteger(factor)) throw changed(keyspace);
-    if (factor === 1) revisions.push(found.revision);
-    else revisions = revisions.flatMap((revision) => Array.from({ length: factor }, () => revision));
-    ({ partitions } = found);
+    done = factor === 1 ? done + 1 : done * factor;
+    partitions = found;
   }
   await checkSameHistory(client, view);
-  return revisions;
 }
 
 /** Throws if the keyspace was dropped, or dropped and created again, since `view` was taken. */
@@ -64,32 +61,30 @@ function changed(keyspace: string): KvorumError {
   return new KvorumError('causal_history_lost', detail);
 }
 
-/** Yields one partition's items. If the partition count has changed, yields nothing and returns the new count. */
+/** Yields one partition's items, and returns the partition count. If that has changed, it yields nothing. */
 async function* copyPartition(
   client: KvorumClient,
   keyspace: string,
   partition: number,
   partitions: number,
   { cut, findings, ...options }: CopyOptions,
-): AsyncGenerator<readonly BackupItem[], Pick<PartHead, 'partitions' | 'revision'>, undefined> {
+): AsyncGenerator<readonly BackupItem[], number, undefined> {
   const name = partName(keyspace, partition, partitions);
   const frames = cut?.read(keyspace, { name, partitions, options }) ?? readPart(client, name, options);
-  let revision = 0;
   try {
     for await (const frame of frames) {
       if (frame.kind === FRAME.items) yield [...readItems(frame.body)];
       if (frame.kind !== FRAME.part) continue;
       const head = readDocument<PartHead>(frame, ['partitions', 'revision']);
-      if (head.partitions !== partitions) return head;
-      ({ revision } = head);
+      if (head.partitions !== partitions) return head.partitions;
       findings?.omitUnheard(head);
     }
-    return { partitions, revision };
+    return partitions;
   } catch (error) {
     // The name of a keyspace stands for its only partition until the first split.
     if (partitions > 1 || !isKvorumError(error) || error.code !== 'busy') throw error;
     const now = await chosenKeyspace(client, keyspace);
     if (now.partitions === 1) throw error;
-    return { partitions: now.partitions, revision };
+    return now.partitions;
   }
 }

@@ -11,8 +11,6 @@ import type { Chunks } from './spool.js';
 
 /** The most requests that await their answer at once. */
 export const REQUESTS_MAX = 16;
-/** Tells a replica that this version reads every kind of data. */
-export const ALL_FORMATS: BackupOptions = { collections: true, expiringFields: true, longKeys: true };
 
 /** The response with a part has broken off. */
 export class StoppedSendingError extends KvorumError {
@@ -53,7 +51,7 @@ export async function namedKeyspaces(client: KvorumClient, names: readonly strin
 
 /** Resolves once a replica has taken the snapshot. */
 export function openPart(client: KvorumClient, name: string, options: BackupOptions): Promise<Chunks> {
-  return askForPart(client, name, () => client.openBackup(name, { ...options, ...ALL_FORMATS }));
+  return askForPart(client, name, () => client.openBackup(name, options));
 }
 
 /** Streams one replica's copy of a keyspace or partition, verifying each frame before yielding it. */

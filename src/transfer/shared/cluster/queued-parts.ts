@@ -7,7 +7,7 @@ import { FRAME, type Frame } from '../../backup/format/frames.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { BackupOptions } from '../../../client/admin.js';
 import type { KvorumClient } from '../../../client/client.js';
-import { ALL_FORMATS, readPart, REQUESTS_MAX, StoppedSendingError } from './parts.js';
+import { readPart, REQUESTS_MAX, StoppedSendingError } from './parts.js';
 import type { Chunks } from './spool.js';
 
 /** The connections that wait for their turn. The usual limit of open files is 1,024. */
@@ -64,7 +64,7 @@ export class QueuedParts implements Disposable {
   }
 
   async #open(part: PartRequest): Promise<void> {
-    const response = await this.#client.openBackup(part.name, { ...part.options, ...ALL_FORMATS, queued: true });
+    const response = await this.#client.openBackup(part.name, { ...part.options, queued: true });
     const connection = response instanceof IncomingMessage ? response : null;
     const rest = response[Symbol.asyncIterator]();
     const received: Uint8Array[] = [];

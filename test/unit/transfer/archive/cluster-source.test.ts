@@ -124,10 +124,3 @@ t.test('a page comes from the next replica if one hangs, has compacted it, or br
   t.strictSame(await (await sourceOver(t, dropped, replaced, answering(whole))).readLog('default', CURSOR), PAGE);
   await t.rejects((await sourceOver(t, answering(damaged))).readLog('default', CURSOR), { code: /^cannot_connect$/ });
 });
-
-t.test('replicas without the routes are told to be upgraded', async (t) => {
-  const older = answering('{"code":"route_not_found"}', 404);
-  await t.rejects((await sourceOver(t, older, older)).catalog(), { code: /^unsupported_operation$/ });
-  const waiting = answering('{"code":"busy","detail":"level 8"}', 503);
-  await t.rejects((await sourceOver(t, older, waiting)).catalog(), { code: /^busy$/, message: /level 8/ });
-});

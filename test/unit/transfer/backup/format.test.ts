@@ -93,6 +93,6 @@ t.test('any damage is found', async (t) => {
   }
   const whole = fileOf([[], []]);
   await t.rejects(read(Buffer.concat([whole, whole])), /extra data after its end|no frame/);
-  await t.rejects(read(Buffer.from(whole.toString('latin1').replace('BACKUP 1', 'BACKUP 9'), 'latin1')), /format 9/);
+  await t.rejects(read(Buffer.from(whole.toString('latin1').replace('BACKUP 5', 'BACKUP 9'), 'latin1')), /format 9/);
   await t.rejects(read(Buffer.from('{"a":1}, which is another file')), /not a Kvorum backup file/);
 });

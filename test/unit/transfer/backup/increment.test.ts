@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { createPrng, type Prng } from '../../../../src/base/prng.js';
-import { INCREMENT_MAGIC, MAGIC } from '../../../../src/transfer/backup/format/documents.js';
+import { MAGIC } from '../../../../src/transfer/backup/format/documents.js';
 import { FRAME, sealFrame, sealJson } from '../../../../src/transfer/backup/format/frames.js';
 import { PartIncrement } from '../../../../src/transfer/backup/format/increment.js';
 import { ItemWriter, type BackupItem } from '../../../../src/transfer/backup/format/items.js';
@@ -63,7 +63,7 @@ async function save(folder: string, name: string, model: Model, since: string | 
   for (const item of changed.flatMap(savedItems)) items.add(item);
   const itemsFrame = sealFrame(FRAME.items, items.take());
   const frames = [
-    Buffer.from(earlier === null ? MAGIC : INCREMENT_MAGIC),
+    Buffer.from(MAGIC),
     sealJson(FRAME.file, {
       cluster: 'c',
       keyspaces: ['k'],

@@ -45,7 +45,6 @@ t.test('a restore adds the users, or says that the cluster stays open', async (t
   t.matchStrict(plan({}, {}), staysOpen, 'a backup of an earlier version');
   t.strictSame(plan({ protected: false, access: access(null, []) }, {}), ['', '']);
   t.throws(() => plan({}, { wanted: true }), { code: exactly('usage') });
-  t.throws(() => plan(BACKUP, { target: { protected: false } }), { code: exactly('unsupported_operation') });
 });
 
 t.test('a restore never drops the denials of a user', async (t) => {

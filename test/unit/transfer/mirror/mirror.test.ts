@@ -26,12 +26,6 @@ function scripted(script: Readonly<Record<string, readonly Step[]>>): FeedSource
   }
   return {
     watch: (options) => Object.assign(play(options), { id: null }),
-    async *copy() {
-      yield [
-        { key: 'copied', revision: 3, values: [{ source: Buffer.from('v'), start: 0, end: 1, expiresAtMs: null }] },
-      ];
-      return [3, 5];
-    },
   };
 }
 
@@ -46,22 +40,6 @@ async function keysOf(pages: AsyncIterable<readonly MirroredKey[]>): Promise<str
   for await (const page of pages) keys.push(...page.map(({ key }) => key));
   return keys.sort();
 }
-
-t.test('replicas whose watches cannot begin with the state are copied from their backups', async (t) => {
-  const source = scripted({ state: [new KvorumError('unsupported_operation')], '3,5': [put('4,5', 'later')] });
-  const feed = new MirrorFeed(source, null, endingWith(t).signal);
-  const keys = await keysOf(feed.state());
-  while (feed.position !== '4,5') keys.push(...(await feed.next()).map(({ key }) => key));
-  t.strictSame(keys, ['copied', 'later']);
-});
-
-t.test('the first expiry of a lock, which a watch of 0.8 states, is not copied', async (t) => {
-  const state = [put('1', 'app:lock:{a}:~0000000000000001', false, 9), put('2', 'plain', true, 9)];
-  const expiries: unknown[] = [];
-  for await (const page of new MirrorFeed(scripted({ state }), null, endingWith(t).signal).state())
-    expiries.push(...page.map(({ expiresAtMs }) => expiresAtMs));
-  t.strictSame(expiries, [null, 9]);
-});
 
 t.test('a slow target holds the watch back', async (t) => {
   const events = Array.from({ length: 2500 }, (_, at) => put(String(at + 1), `k${at}`));

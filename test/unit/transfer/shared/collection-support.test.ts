@@ -1,15 +1,13 @@
 import t from 'tap';
-import { CollectionSupport } from '../../../../src/transfer/shared/collection-support.js';
-import type { KvorumClient } from '../../../../src/client/client.js';
+import type { KeyspaceView } from '../../../../src/client/status.js';
+import { collectionRefusal } from '../../../../src/transfer/shared/collection-support.js';
 
 t.test('an unwritten database has the engine of the default keyspace', async (t) => {
   const keyspaces = [
     { keyspace: 'likes', engine: 'lww' },
     { keyspace: 'jobs', engine: 'raft' },
-  ];
-  const client = { keyspaces: async () => keyspaces, status: async () => ({ feature_level: null }) };
-  const support = await CollectionSupport.of(client as unknown as KvorumClient);
-  t.hasStrict(support.refusal('likes.5'), { code: 'unsupported_by_engine' });
-  t.equal(support.refusal('jobs'), null);
-  t.equal(support.refusal('missing'), null);
+  ] as KeyspaceView[];
+  t.matchStrict(collectionRefusal(keyspaces, 'likes.5'), /^the engine lww of keyspace likes\.5 holds only strings/);
+  t.equal(collectionRefusal(keyspaces, 'jobs'), null);
+  t.equal(collectionRefusal(keyspaces, 'missing'), null);
 });

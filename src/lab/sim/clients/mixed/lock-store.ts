@@ -25,8 +25,8 @@ import { SimulatedWatchTransport } from './watch-transport.js';
 export class SimulatedLockStore implements LockStore {
   /** The history in which each key was last written. */
   readonly histories = new Map<string, HistoryId>();
-  /** True while the client takes locks as those of releases up to 0.7 do. */
-  isOld = false;
+  /** True while the client takes locks with puts, as an election with a large value does. */
+  isUnqueued = false;
   /** Called when a delete has taken effect. */
   onDeleted: () => void = () => undefined;
   readonly #parts: ClientParts;
@@ -57,7 +57,7 @@ export class SimulatedLockStore implements LockStore {
   }
 
   async lease(request: LeaseRequest, onSending: () => void): Promise<Leased> {
-    if (this.isOld) throw new KvorumError('unsupported_operation');
+    if (this.isUnqueued) throw new KvorumError('value_too_large');
     const { connection } = this.#parts;
     const { isQueued, ttlMs, value } = request;
     const keyAt = (revision: number): string =>

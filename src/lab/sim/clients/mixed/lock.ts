@@ -11,8 +11,8 @@ const TIMEOUT_MS = [300, 4000, 4000] as const;
 const HOLD_MS = [0, 50, 300, 1000] as const;
 /** The chance that a holder loses its network, so that the lock passes on by expiry. */
 const CUT_OFF = 0.4;
-/** The chance that a round takes the lock as a client before 0.8 does. */
-const OLD = 0.3;
+/** The chance that a round takes the lock with puts, as an election with a large value does. */
+const UNQUEUED = 0.3;
 const POLL_MS = 20;
 /** Tolerance for promise continuations, which may run a few events after their timer. */
 const LATE_MS = 100;
@@ -33,7 +33,7 @@ export class LockClient implements MixedClient {
 
   async round(): Promise<void> {
     const { cluster, connection, prng } = this.#parts;
-    this.#store.isOld = chance(prng, OLD);
+    this.#store.isUnqueued = chance(prng, UNQUEUED);
     const lock = await this.#acquire(pick(prng, TTL_MS), pick(prng, TIMEOUT_MS));
     await this.#hold(lock, async () => {
       await cluster.sleep(pick(prng, HOLD_MS));
