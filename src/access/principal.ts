@@ -1,7 +1,7 @@
 import { isMoveKeyOf05 } from '../base/legacy-move-keys.js';
 import { OVERRIDING } from './denied-commands.js';
 import { coversRange, isAdmin, rightsIn, type Grant, type KeyRights } from './grants.js';
-import { UNRESTRICTED, type Restrictions } from './restrictions.js';
+import { channelGrants, UNRESTRICTED, type Restrictions } from './restrictions.js';
 
 /** Stands for the channels in a question about rights. No keyspace has this name, so grants that name a keyspace do not cover them. */
 export const NO_KEYSPACE = '&';
@@ -78,7 +78,9 @@ export class Principal {
   rightsIn(keyspace: string): KeyRights {
     let rights = this.#rights.get(keyspace);
     if (rights === undefined) {
-      rights = rightsIn((keyspace === NO_KEYSPACE ? this.#restrictions.channels : null) ?? this.#grants, keyspace);
+      const grants =
+        keyspace === NO_KEYSPACE ? (this.#restrictions.channels ?? channelGrants(this.#grants)) : this.#grants;
+      rights = rightsIn(grants, keyspace);
       this.#rights.set(keyspace, rights);
     }
     return rights;

@@ -1,3 +1,4 @@
+import { coversAllEvents } from '../base/event-channels.js';
 import { allows, type CommandCatalog } from './command-rules.js';
 import { CHANNELS, DENIABLE } from './denied-commands.js';
 import type { Grant } from './grants.js';
@@ -20,6 +21,16 @@ export type Rights = Pick<User, 'channels' | 'commands' | 'denied' | 'grants'>;
 /** The prefixes of the user's channels; undefined if its grants decide. */
 export function channelsOf({ channels, denied }: Rights): readonly string[] | undefined {
   return denied?.includes(CHANNELS) === true ? [] : channels;
+}
+
+/**
+ * The grants that also give channels, for a user without rules about channels. A key prefix such as `_` gives none, because
+ * keyspace events would reveal the names of all other keys.
+ */
+export function channelGrants(grants: readonly Grant[]): readonly Grant[] {
+  return grants.filter(
+    ({ keyspace, prefix = '' }) => keyspace === undefined && (prefix === '' || !coversAllEvents(prefix)),
+  );
 }
 
 /** True if the user may publish to its channels. For one with rules about commands and channels, the rules decide alone. */

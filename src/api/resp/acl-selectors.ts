@@ -3,7 +3,7 @@
 import { allows, withRules } from '../../access/command-rules.js';
 import { CHANNELS } from '../../access/denied-commands.js';
 import { grantsIn, isAdmin, ROLES, type Grant, type Role } from '../../access/grants.js';
-import { channelsOf, type Rights } from '../../access/restrictions.js';
+import { channelGrants, channelsOf, type Rights } from '../../access/restrictions.js';
 import type { AclCommands } from './acl-commands.js';
 
 /** A command is allowed if any selector of its user allows it. The empty prefix covers everything. */
@@ -46,7 +46,7 @@ function selectorOf(table: AclCommands, rights: Rights, keyspace: string): Selec
   return {
     commands: withRules(stated, ...added, ...withheld.map(({ name }) => `-${name}`)),
     keys: prefixesOf(grants),
-    channels: channelsOf(rights) ?? prefixesOf(grants.filter((grant) => grant.keyspace === undefined)),
+    channels: channelsOf(rights) ?? prefixesOf(channelGrants(grants)),
   };
 }
 

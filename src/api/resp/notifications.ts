@@ -4,7 +4,7 @@ import type { Scheduler } from '../../base/scheduler.js';
 import type { Keyspace, Router } from '../../replica/router.js';
 import { hasPrivateRecords } from '../../replica/routing/collection-load.js';
 import { groupsOf } from '../../replica/routing/keyspace-admin.js';
-import { mayCarryEvents } from '../../replica/streams/pubsub/event-channels.js';
+import { mayCarryEvents } from '../../base/event-channels.js';
 import type { PubSub } from '../../replica/streams/pubsub/pubsub.js';
 import type { SubscriptionKind } from '../../replica/streams/pubsub/subscriptions.js';
 import { Refusal } from './replies.js';

@@ -7,7 +7,7 @@ import type { KeyEvent, KeyNotice, KeyString } from '../../../kv/types.js';
 import { parseEventStream, type EventOutlet, type EventPiece, type EventPlace } from '../../committed-messages.js';
 import { BACKLOG_MS, type MessageBacklog } from './backlog.js';
 import type { PublishedBody } from './codec.js';
-import { keyeventPrefix, keyspacePrefix } from './event-channels.js';
+import { keyeventPrefix, keyspacePrefix } from '../../../base/event-channels.js';
 import type { Subscriptions } from './subscriptions.js';
 
 /** The size at which a piece ends. One script may cause 400,000 events, each of which repeats its key. */

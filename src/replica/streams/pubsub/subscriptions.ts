@@ -8,7 +8,7 @@ import {
   SUBSCRIPTION_LIMITS,
   type SubscriptionLimits,
 } from './costs.js';
-import { mayCarryEvents } from './event-channels.js';
+import { mayCarryEvents } from '../../../base/event-channels.js';
 
 /**
  * The kinds of subscription. `channel` and `shard` are separate namespaces; a `pattern` matches `channel` names only.

@@ -85,6 +85,24 @@ t.test('channels are as keys of no keyspace, and end with the right to them', as
   await t.rejects(client.ask('PING'), /closed/);
 });
 
+t.test('a key prefix covers keyspace events only if it names their channels', async (t) => {
+  const { text, token } = tokenOf('app');
+  for (const [prefix, subscribed] of [
+    ['_', NO_CHANNEL],
+    ['__key', NO_CHANNEL],
+    ['__keyevent@0__:', /subscribe/],
+  ] as const) {
+    const access = accessWith({ users: [userWith('app', { role: 'write', prefix })], tokens: [token] });
+    const { expect } = await openRespSession(t, { access });
+    await expect([
+      [`AUTH app ${text}`, '+OK\r\n'],
+      [`SET ${prefix}own 1`, '+OK\r\n'],
+      ['SUBSCRIBE __keyevent@0__:set', subscribed],
+      [`PSUBSCRIBE ${prefix}*`, subscribed],
+    ]);
+  }
+});
+
 t.test('MONITOR ends with the role admin', async (t) => {
   const root = userWith('root', { role: 'admin' });
   const { text, token } = tokenOf('root');

@@ -21,3 +21,8 @@ export function mayCarryEvents(kind: 'channel' | 'pattern' | 'shard', name: stri
     (prefix) => name.startsWith(prefix) || (special >= 0 && prefix.startsWith(name.slice(0, special))),
   );
 }
+
+/** True for a prefix such as `_`, which covers the event channels of all databases without naming them. */
+export function coversAllEvents(prefix: string): boolean {
+  return ['__keyspace@', '__keyevent@'].some((start) => start !== prefix && start.startsWith(prefix));
+}
