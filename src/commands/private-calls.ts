@@ -52,7 +52,7 @@ const get: Run = (tx, [name]) => {
 const take: Run = (tx, [name, key]) => {
   if (!tx.has(stringOf(key))) return NO_SUCH_KEY;
   tx.rename(stringOf(key), keyAt(name));
-  tx.notify(EVENT.del, stringOf(key));
+  tx.notify(stringOf(name).startsWith(PRIVATE.value) ? genericEvent('move_from') : EVENT.del, stringOf(key));
   return OK;
 };
 
@@ -66,7 +66,7 @@ const give: Run = (tx, args) => {
   const [from, key] = [keyAt(args[0]), stringOf(args[1])];
   if (!isLive(tx, from) || tx.has(key)) return UNMET;
   tx.rename(from, key);
-  tx.notify(tx.get(key)?.type === undefined ? EVENT.set : genericEvent('restore'), key);
+  tx.notify(genericEvent('move_to'), key);
   return OK;
 };
 

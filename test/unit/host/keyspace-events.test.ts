@@ -171,3 +171,16 @@ t.test('beside a replica of the last release, a subscriber hears every event or 
   await cluster.sleep(SETTLE_MS);
   t.strictSame(listener.heard, ['set', 'del']);
 });
+
+t.test('MOVE publishes move_from and move_to', async (t) => {
+  const cluster = await start(t, {}, 'Kg');
+  const [source, destination] = [
+    await subscribeAll(cluster, '__keyspace@0__:*'),
+    await subscribeAll(cluster, '__keyspace@1__:*'),
+  ];
+  const writer = new ScriptClient(cluster.node('n1'));
+  t.strictSame(await writer.all('SET a 1', 'RPUSH b 1', 'MOVE a 1', 'MOVE b 1'), ['+OK', ':1', ':1', ':1']);
+  await cluster.sleep(SETTLE_MS);
+  for (const { heard } of source) t.strictSame(heard, ['move_from', 'move_from']);
+  for (const { heard } of destination) t.strictSame(heard, ['move_to', 'move_to']);
+});
