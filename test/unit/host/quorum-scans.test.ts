@@ -31,3 +31,12 @@ for (const [kind, keyspace] of Object.entries(KEYSPACES)) {
     if (isMerging) t.strictSame(await reader.all('FLUSHDB', 'DBSIZE'), ['+OK', ':0']);
   });
 }
+
+t.test('a script or transaction sees those writes in the keys that it names', async (t) => {
+  const cluster = await startScriptCluster(t, { topology: { keyspaces: { default: KEYSPACES.merging } } });
+  const [writer, reader] = [new ScriptClient(cluster.node('n1')), new ScriptClient(cluster.node('n3'))];
+  cluster.isolate('n3');
+  t.equal(await writer.ask('SET k 1'), '+OK');
+  t.matchStrict(await reader.ask("EVAL return(redis.call('GET',KEYS[1])) 1 k"), /^-NOREPLICAS /);
+  t.matchStrict((await reader.all('MULTI', 'GET k', 'EXEC'))[2], /^-.*NOREPLICAS /);
+});
