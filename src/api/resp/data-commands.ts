@@ -10,12 +10,12 @@ import { PROGRESS_ARGUMENTS } from '../../kv/command-fields.js';
 import type { Command, CommandResult } from '../../kv/types.js';
 import type { Keyspace, ReadOptions, ReadWaiter, WriteOptions, WriteWaiter } from '../../replica/router.js';
 import { currentConsistency } from '../../replica/routing/supply.js';
-import { AwaitedPushes, isPush } from './awaited-pushes.js';
+import { AwaitedPushes, mayPush } from './awaited-pushes.js';
 import { BlockingCall } from './blocking-call.js';
 import { checkKey, checkValue } from './checks.js';
 import type { Client } from './client.js';
 import { LIGHT_PLAN, SET } from './commands/calls.js';
-import type { AnyReadCommand, PendingPlan, WriteCommand } from './commands/command.js';
+import type { AnyReadCommand, PendingPlan, RespCommand, WriteCommand } from './commands/command.js';
 import type { DatabaseGate } from './database-gate.js';
 import { FlushWatch } from './flush-watch.js';
 import { leaderlessRefusal } from './leaderless.js';
@@ -146,7 +146,8 @@ export class DataCommands {
     if (command.blocks !== undefined && !isReleased) {
       const args = request.copyArguments();
       const wait = command.blocks(args);
-      if (wait !== null) return replies.pending > 0 ? 'earlier-replies' : this.#block(command, args, wait, nowMs);
+      if (wait !== null && replies.pending > 0) return 'earlier-replies';
+      if (wait !== null) return this.awaitsPeers(command) ? 'woken-clients' : this.#block(command, args, wait, nowMs);
     }
     if (command.kind === 'read')
       return this.#orderOfRead(command) ?? this.throttle.admitRead(command) ?? this.#startRead(command, nowMs);
@@ -168,7 +169,7 @@ export class DataCommands {
     // A queued server command, such as INFO, can show which clients are blocked.
     if ((connection.transaction?.serverCommands ?? 0) > 0 && this.awaitsWakeUps()) return 'woken-clients';
     if (this.#waking !== null && this.#isBehindWakeUps(this.#waking, command)) return 'woken-clients';
-    if (this.#pushes !== null && this.#isBehindPeers(this.#pushes, command)) return 'woken-clients';
+    if (this.awaitsPeers(command)) return 'woken-clients';
     return pending > pendingWrites && !this.#followsPendingReads() ? 'pending-reads' : null;
   }
 
@@ -181,9 +182,13 @@ export class DataCommands {
     return false;
   }
 
-  #isBehindPeers(pushes: AwaitedPushes, command: WriteCommand): boolean {
+  /** True if a write has to wait until the clients of other replicas have got what the connection has pushed. */
+  awaitsPeers(command: RespCommand): boolean {
+    const pushes = this.#pushes;
+    if (pushes === null) return false;
     const { keyspace, replies, request, server } = this.#connection;
-    if (!pushes.hold(keyspace.name, command, request)) return false;
+    const writes = command.kind === 'write' || command.flags.includes('write');
+    if (!writes || !pushes.hold(keyspace.name, command, request)) return false;
     if (replies.pendingWrites > 0) return true;
     this.#pushes = null;
     this.#awaitsWoken = true;
@@ -196,12 +201,14 @@ export class DataCommands {
     this.#connection.scheduleFlush();
   }
 
-  /** Notes a push to a key for which a client of another replica waits. */
-  #notePush(command: WriteCommand): void {
+  /** Notes the pushes to keys for which a client of another replica waits. */
+  #notePush(command: WriteCommand, keys: readonly string[]): void {
     const { keyspace, request, server } = this.#connection;
-    if (!isPush(command) || !server.peerWaiters.exist) return;
-    if (server.peerWaiters.of(keyspace.name, request.byteString(1)).length > 0)
-      (this.#pushes ??= new AwaitedPushes()).add(keyspace.name, command, request);
+    if (!server.peerWaiters.exist || !mayPush(command)) return;
+    for (const key of keys) {
+      if (server.peerWaiters.of(keyspace.name, key).length > 0)
+        (this.#pushes ??= new AwaitedPushes()).add(keyspace.name, key, command, request);
+    }
   }
 
   /** Notes the write that gets the next slot, if it names a key for which a client of this replica waits. */
@@ -344,7 +351,7 @@ export class DataCommands {
       (server.redirects ? redirection(connection, [request.byteString(1)]) : null) ?? writeRefusal(connection);
     if (refusal !== null) return replies.refuse(command, refusal, nowMs);
     if (blockedCalls.size > 0) this.#noteWaking(command, [request.byteString(1)]);
-    this.#notePush(command);
+    if (server.peerWaiters.exist) this.#notePush(command, [request.byteString(1)]);
     const { name } = command;
     const token = replies.open(command, LIGHT_PLAN, nowMs);
     if (keyspace.call?.(name, request, connection, token) === true) return;
@@ -441,7 +448,7 @@ export class DataCommands {
       return;
     }
     this.#noteWaking(command, keys);
-    this.#notePush(command);
+    this.#notePush(command, keys);
     const kept: PendingPlan = { answer: plan.answer, oldValueKey: plan.oldValueKey };
     const token = replies.open(command, kept, nowMs);
     const given = command.coversShard === true ? ownPartitions(connection.server, keyspace) : optionsOf(keyspace);

@@ -287,7 +287,7 @@ export class Dispatcher {
         return across === null ? this.#inOrder(command, nowMs) : this.#run(across, nowMs);
       }
       case 'barrier':
-        if (replies.slots.size > 0 || this.data.awaitsWakeUps()) return false;
+        if (replies.slots.size > 0 || this.data.awaitsWakeUps() || this.data.awaitsPeers(command)) return false;
         if (command.runLater === undefined) this.#runLocal(command, nowMs);
         else this.#answerLater({ ...command, kind: 'later', run: command.runLater }, nowMs);
         return true;
@@ -310,7 +310,7 @@ export class Dispatcher {
         return true;
       }
       case 'later':
-        if (replies.slots.size > 0) return false;
+        if (replies.slots.size > 0 || this.data.awaitsPeers(command)) return false;
         this.#answerLater(command, nowMs);
         return true;
       default:

@@ -46,6 +46,13 @@ const REMOTE_PIPELINES: readonly (readonly [blocked: string, pipeline: readonly 
   ['BLPOP k 1', ['LPUSH k a', 'MULTI', 'DEL k', 'EXEC'], '*2 k a'],
   ['BLPOP k 1', ['RPUSH k a', "EVAL redis.call('DEL','k') 1 k"], '*2 k a'],
   ['BZPOPMIN k 1', ['ZADD k 2 a 1 b', 'FLUSHDB'], '*3 k b 1'],
+  ['BLPOP k 1', ['RPUSH k a', 'FLUSHALL'], '*2 k a'],
+  ['BLPOP k 1', ['RPUSH k a', 'MOVE k 1'], '*2 k a'],
+  ['BLPOP k 1', ['RPUSH k a', 'BLPOP k 0.01'], '*2 k a'],
+  ['BLPOP k 1', ["EVAL redis.call('RPUSH','k','a') 1 k", 'DEL k'], '*2 k a'],
+  ['BLPOP k 1', ['MULTI', 'RPUSH k a', 'EXEC', 'DEL k'], '*2 k a'],
+  ['BLPOP k 1', ['RPUSH {k}2 a', 'LMOVE {k}2 k LEFT LEFT', 'DEL k'], '*2 k a'],
+  ['BLPOP k 1', ['RPUSH {k}2 a', 'RENAME {k}2 k', 'DEL k'], '*2 k a'],
 ];
 
 for (const kind of ['raft', 'placed'] as const) {
