@@ -7,7 +7,7 @@ import { effort } from '../../../../fixtures/effort.js';
 import { Caller } from '../../../../fixtures/replica/caller.js';
 import { VirtualCluster, type TopologyFields } from '../../../../fixtures/virtual-cluster.js';
 
-t.setTimeout(120_000);
+t.setTimeout(effort(120_000, 600_000));
 
 const KEYS = Array.from({ length: 12 }, (_, at) => `key${at}`);
 const PARENT = groupId('default', 0);
@@ -117,31 +117,102 @@ t.test('a replica that has missed a split keeps the parent until it has fetched 
   }
 });
 
-t.test('a placed partition is recovered from the parent of a split that its last holder has missed', async (t) => {
-  const cluster = await filled(t, { replicas: 5, keyspaces: { default: { replicationFactor: 3 } } });
-  const lost = ['n2', 'n5'].map(replicaId);
-  t.strictSame(recordAt(cluster, 'n1')?.assignment, [[...lost, 'n3']]);
+const PLACED = { replicas: 5, keyspaces: { default: { replicationFactor: 3 } } };
+const LOST = ['n2', 'n5'].map(replicaId);
+
+const hasParent = (cluster: VirtualCluster) =>
+  cluster.diskOf('n3').listSync('/data/checkpoint').map(decodeURIComponent).includes('default~0/0');
+
+/** A cluster whose replicas are stopped. Of the placed partition's holders, n3 has missed a split, and the others are lost. */
+async function withMissedSplit(t: Test): Promise<VirtualCluster> {
+  const cluster = await filled(t, PLACED);
+  t.strictSame(recordAt(cluster, 'n1')?.assignment, [[...LOST, 'n3']]);
   await splitWithoutN3(cluster);
-  await Promise.all(lost.map((name) => cluster.stop(name)));
-  await cluster.start('n3');
-  await cluster.until('the switch at n3', () => recordAt(cluster, 'n3')?.isSplit === true);
-  await cluster.sleep(2000);
-  await cluster.restart('n3');
-  const hasParent = () =>
-    cluster.diskOf('n3').listSync('/data/checkpoint').map(decodeURIComponent).includes('default~0/0');
-  t.ok(hasParent());
+  await cluster.stopAll();
+  return cluster;
+}
+
+/** Starts the replicas that are not lost, from copies of their disks. */
+async function survivorsOf(t: Test, disks: ReadonlyMap<string, SimulatedFileSystem>): Promise<VirtualCluster> {
+  const cluster = new VirtualCluster(t, { hasDisks: true, topology: PLACED, mayFail: true });
+  for (const name of ['n1', 'n4', 'n3']) {
+    cluster.disks.set(name, assertDefined(disks.get(name), `${name} has a disk`).clone());
+    await cluster.start(name);
+  }
+  return cluster;
+}
+
+async function diagnosed(cluster: VirtualCluster) {
   const { recovery } = systemOf(cluster, 'n4');
   await cluster.until(
     'the diagnosis',
     () => recovery.unavailable.filter(({ survivors }) => survivors.length > 0).length === 2,
   );
-  const plans = await recovery.recover({ lost, dryRun: false });
+  return recovery;
+}
+
+t.test('a placed partition is recovered from the parent of a split that its last holder has missed', async (t) => {
+  const cluster = await survivorsOf(t, (await withMissedSplit(t)).disks);
+  await cluster.until('the switch at n3', () => recordAt(cluster, 'n3')?.isSplit === true);
+  await cluster.sleep(2000);
+  await cluster.restart('n3');
+  t.ok(hasParent(cluster));
+  const plans = await (await diagnosed(cluster)).recover({ lost: LOST, dryRun: false });
   t.strictSame(
     plans.map(({ survivors }) => survivors),
     [['n3'], ['n3']],
   );
   await expectServing(t, cluster, 'n3', 'after the recovery');
-  await cluster.until('the deletion of the parent', () => !hasParent());
+  await cluster.until('the deletion of the parent', () => !hasParent(cluster));
   await cluster.restart('n3');
   await expectServing(t, cluster, 'n3', 'after a restart');
+  t.strictSame(cluster.failures, []);
 });
+
+for (const fault of ['power loss', 'full disk'] as const) {
+  t.test(`a ${fault} at any write of that survivor loses nothing`, async (t) => {
+    const { disks } = await withMissedSplit(t);
+    /** Recovers, and lets the disk of n3 fail from its write `failsAt` on. Returns the number of writes. */
+    const run = async (failsAt: number): Promise<number> => {
+      const cluster = await survivorsOf(t, disks);
+      const disk = cluster.diskOf('n3');
+      const change = disk.change.bind(disk);
+      let [writes, isOver] = [0, false];
+      let afterFault: SimulatedFileSystem | null = null;
+      disk.change = (...given) => {
+        if (++writes === failsAt) {
+          afterFault = fault === 'power loss' ? disk.crash({ survives: () => false }) : disk;
+          if (fault === 'power loss') cluster.isolate('n3');
+          else disk.capacityBytes = 0;
+        }
+        change(...given);
+      };
+      const recovery = systemOf(cluster, 'n4').recovery;
+      const recover = async (): Promise<boolean> => {
+        if (recovery.unavailable.filter(({ survivors }) => survivors.length > 0).length === 2)
+          await recovery.recover({ lost: LOST, dryRun: false }).catch(() => undefined);
+        const holders = cluster.has('n3') ? recordAt(cluster, 'n3')?.assignment?.flat() : undefined;
+        isOver = holders !== undefined && !LOST.some((id) => holders.includes(id)) && !hasParent(cluster);
+        return isOver;
+      };
+      const first = cluster.until('the recovery', recover);
+      await cluster.until('the fault', () => afterFault !== null || isOver);
+      const total = writes;
+      if (afterFault !== null) {
+        if (fault === 'full disk') await cluster.sleep(2000);
+        disk.capacityBytes = Number.POSITIVE_INFINITY;
+        await cluster.stop('n3');
+        cluster.disks.set('n3', afterFault);
+        cluster.isolate('n3', false);
+        await cluster.start('n3');
+      }
+      await first;
+      await expectServing(t, cluster, 'n3', `at write ${failsAt}`);
+      await cluster.stopAll();
+      return total;
+    };
+    const writes = await run(0);
+    t.ok(writes > 50, `${writes} writes`);
+    for (let at = 1; at <= writes; at += effort(29, 1)) await run(at);
+  });
+}
