@@ -1,5 +1,5 @@
-import { backgroundScheduler } from '../../base/scheduler.js';
-import { performance } from '../../base/timers.js';
+import type { Clock } from '../../base/clock.js';
+import type { Scheduler } from '../../base/scheduler.js';
 import type { PauseMode } from '../../replica/pause-record.js';
 import { writes, type CommandMetadata } from './metadata.js';
 import type { Transaction } from './transaction.js';
@@ -19,9 +19,13 @@ export class Pause {
   #endMs = 0;
   #stopTimer: (() => void) | null = null;
   readonly #postponed = new Set<Postponed>();
+  readonly #clock: Clock;
+  readonly #scheduler: Scheduler;
   readonly #onChanged: (isPaused: boolean) => void;
 
-  constructor(onChanged: (isPaused: boolean) => void = () => undefined) {
+  constructor(clock: Clock, scheduler: Scheduler, onChanged: (isPaused: boolean) => void) {
+    this.#clock = clock;
+    this.#scheduler = scheduler;
     this.#onChanged = onChanged;
   }
 
@@ -39,11 +43,11 @@ export class Pause {
 
   /** Starts a pause. A second pause can only extend the first or make it stricter. */
   begin(timeoutMs: number, mode: PauseMode): void {
-    const nowMs = performance.now();
+    const nowMs = this.#clock.monotonicMs();
     this.#endMs = Math.max(this.#endMs, nowMs + Math.min(timeoutMs, PAUSE_MS_MAX));
     if (this.#mode !== 'all') this.#mode = mode;
     this.#stopTimer?.();
-    this.#stopTimer = backgroundScheduler.after(this.#endMs - nowMs, () => this.end());
+    this.#stopTimer = this.#scheduler.after(this.#endMs - nowMs, () => this.end());
     this.#onChanged(true);
   }
 

@@ -113,7 +113,7 @@ export class RespService implements ConnectionHost, ClientPort {
   tracking: Tracking | null = null;
   readonly sentinel: SentinelMonitor;
   readonly yieldedSlots: YieldedSlots;
-  readonly pause = new Pause((isPaused) => this.blockedCalls.setPaused(isPaused));
+  readonly pause: Pause;
   readonly orders: ClientOrders;
   readonly peerWaiters: PeerWaiters;
   readonly watched = new WatchedKeys();
@@ -142,6 +142,7 @@ export class RespService implements ConnectionHost, ClientPort {
     this.pubsub = options.pubsub ?? new PubSub();
     this.time = new RisingClock(this.clock);
     this.blockedCalls = options.blockedCalls ?? new BlockedCalls({ clock, scheduler });
+    this.pause = new Pause(clock, scheduler, (isPaused) => this.blockedCalls.setPaused(isPaused));
     this.#options = options;
     this.#nextClientId = options.firstClientId ?? randomInt(FIRST_CLIENT_ID.min, FIRST_CLIENT_ID.max);
     this.#logger = options.logger ?? silentLogger;
