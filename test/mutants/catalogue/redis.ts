@@ -20,6 +20,14 @@ export const REDIS_MUTANTS: readonly Mutant[] = [
     'if (false)',
   ),
   mutant(
+    'order-stays-local',
+    'CLIENT KILL and PAUSE reach only the replica that gets them',
+    ['client-order'],
+    'replica/client-orders',
+    'const ids = [self, ...',
+    'const ids = [self]; void [...',
+  ),
+  mutant(
     'exec-ignores-watch',
     'EXEC trusts what its replica has applied, and logs no guards for the watched keys',
     ['transaction-atomic'],

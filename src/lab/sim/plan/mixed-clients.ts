@@ -34,6 +34,7 @@ export const MIXED_CLIENT_KINDS = [
   'announcer',
   'services',
   'listener',
+  'killer',
   ...CALM_CLIENT_KINDS,
 ] as const;
 export type MixedClientKind = (typeof MIXED_CLIENT_KINDS)[number];

@@ -27,6 +27,7 @@ import { pipelineClient } from './pipeline.js';
 import { pubSubClient } from './pubsub.js';
 import { consumer, Producer } from './queue.js';
 import { RegistrationClient } from './registration.js';
+import { Killer } from './killer.js';
 import { Listener } from './listener.js';
 import { ServicesClient } from './services.js';
 import { sessionClient } from './session.js';
@@ -52,6 +53,7 @@ const CLIENTS: Readonly<Record<MixedClientKind, (parts: ClientParts) => MixedCli
   pubsub: pubSubClient,
   announcer: (parts) => new Announcer(parts),
   listener: (parts) => new Listener(parts),
+  killer: (parts) => new Killer(parts),
   flush: flushClient,
   databases: (parts) => new DatabasesClient(parts),
   functions: functionsClient,
