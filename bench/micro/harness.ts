@@ -7,7 +7,7 @@ import Benchmark from 'benchmark';
 import { assert } from '../../src/base/assert.js';
 
 export interface BenchCase {
-  /** Path-like and unique: `crc32c/64 KiB`. */
+  /** Path-like and unique: `key-hash/16 B`. */
   readonly name: string;
   /** One operation; gives a number that depends on all of its work. */
   readonly run: () => number;

@@ -1,4 +1,4 @@
-import { crc32c } from '../crc32c/index.js';
+import { crc32c } from '@node-rs/crc32';
 
 /*
  * A frame of the peer wire, all numbers little endian:
@@ -45,6 +45,14 @@ export function createFrameScan(): FrameScan {
   return { bodyStart: 0, bodyEnd: 0, bodyCrc: 0, next: 0 };
 }
 
+/** Holds the length field for its checksum, so that no view is allocated per frame. */
+const lengthField = new Uint8Array(new ArrayBuffer(4));
+
+function headerCrcOf(bodyLength: number): number {
+  writeUint32(lengthField, 0, bodyLength);
+  return crc32c(lengthField, FRAME_MAGIC);
+}
+
 /**
  * Scans for one frame in bytes [start, end). The length is validated as soon as its 8 bytes have arrived, so that
  * nothing is buffered for a corrupt or oversized frame. The body is not read; the caller verifies `bodyCrc`.
@@ -60,8 +68,8 @@ export function scanFrame(
     out.next = start + FRAME_HEADER_BYTES;
     return INCOMPLETE;
   }
-  if (readUint32(buffer, start + 4) !== crc32c(buffer, start, start + 4, FRAME_MAGIC)) return BAD_HEADER;
   const bodyBytes = readUint32(buffer, start);
+  if (readUint32(buffer, start + 4) !== headerCrcOf(bodyBytes)) return BAD_HEADER;
   if (bodyBytes > bodyBytesMax) return TOO_LARGE;
   const bodyStart = start + FRAME_HEADER_BYTES;
   const bodyEnd = bodyStart + bodyBytes;
@@ -76,7 +84,7 @@ export function scanFrame(
 /** Writes the 12 bytes of a header at `at`. `bodyLength` and `bodyCrc` are unsigned 32-bit numbers. */
 export function writeFrameHeader(buffer: Uint8Array, at: number, bodyLength: number, bodyCrc: number): void {
   writeUint32(buffer, at, bodyLength);
-  writeUint32(buffer, at + 4, crc32c(buffer, at, at + 4, FRAME_MAGIC));
+  writeUint32(buffer, at + 4, headerCrcOf(bodyLength));
   writeUint32(buffer, at + 8, bodyCrc);
 }
 

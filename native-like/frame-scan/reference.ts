@@ -1,4 +1,4 @@
-import { crc32cReference } from '../crc32c/reference.js';
+import { crc32c } from '@node-rs/crc32';
 import {
   BAD_HEADER,
   FRAME,
@@ -22,7 +22,7 @@ export function scanFrameReference(
   out.next = start + 12;
   if (bytes.length < 8) return INCOMPLETE;
   const length = view.getUint32(0, true);
-  if (view.getUint32(4, true) !== crc32cReference(bytes, 0, 4, FRAME_MAGIC)) return BAD_HEADER;
+  if (view.getUint32(4, true) !== crc32c(bytes.subarray(0, 4), FRAME_MAGIC)) return BAD_HEADER;
   if (length > bodyBytesMax) return TOO_LARGE;
   out.next = start + 12 + length;
   if (bytes.length < 12 + length) return INCOMPLETE;
@@ -35,7 +35,7 @@ export function writeFrameHeaderReference(buffer: Uint8Array, at: number, bodyLe
   const header = new Uint8Array(12);
   const view = new DataView(header.buffer);
   view.setUint32(0, bodyLength, true);
-  view.setUint32(4, crc32cReference(header, 0, 4, FRAME_MAGIC), true);
+  view.setUint32(4, crc32c(header.subarray(0, 4), FRAME_MAGIC), true);
   view.setUint32(8, bodyCrc, true);
   buffer.set(header, at);
 }

@@ -1,32 +1,35 @@
-/** How a text file is encoded; the names are those of TextDecoder. */
-export type TextEncoding = 'utf-8' | 'utf-16le' | 'utf-16be';
+/** The text of files that people write: UTF-8, or UTF-16 with a byte-order mark. */
 
-/** Number of leading characters examined when there is no byte-order mark. */
-const LOOKED_AT = 32;
+/** The length of a byte-order mark of UTF-16. */
+export const MARK_BYTES = 2;
+const MARKS: Readonly<Record<string, string>> = { '255,254': 'utf-16le', '254,255': 'utf-16be' };
 
-/**
- * Detects a file's encoding from its byte-order mark, or from the alternating zero bytes of ASCII text in UTF-16.
- * Windows PowerShell's `>` and Notepad's "Unicode" write UTF-16.
- */
-export function encodingOf(bytes: Uint8Array): TextEncoding {
-  const [first, second] = bytes;
-  if (first === 0xff && second === 0xfe) return 'utf-16le';
-  if (first === 0xfe && second === 0xff) return 'utf-16be';
-  const length = Math.min(bytes.length - (bytes.length % 2), 2 * LOOKED_AT);
-  const isZeroAt = (parity: 0 | 1): boolean => {
-    for (let at = 0; at < length; at++) if ((bytes[at] === 0) !== (at % 2 === parity)) return false;
-    return length > 0;
-  };
-  if (isZeroAt(1)) return 'utf-16le';
-  return isZeroAt(0) ? 'utf-16be' : 'utf-8';
+export const NOT_UTF8 = 'is not UTF-8; save the file as UTF-8';
+export const HAS_ZEROS = 'has zero bytes, as UTF-16 without a byte-order mark does; save the file as UTF-8';
+
+/** The encoding that a file's byte-order mark declares. Windows PowerShell's `>` and Notepad's "Unicode" write UTF-16 with one. */
+export function encodingOf(bytes: Uint8Array): string {
+  return MARKS[bytes.subarray(0, MARK_BYTES).join()] ?? 'utf-8';
 }
 
-/** The text of a file, without its byte-order mark. */
+/**
+ * The text of a file, without its byte-order mark. Invalid bytes become U+FFFD, since the comments of a topology or a
+ * certificate may be in any encoding.
+ */
 export function decodeText(bytes: Uint8Array): string {
   return new TextDecoder(encodingOf(bytes)).decode(bytes);
 }
 
-/** The password or token in a file: its first line. */
+/** Why a part of decoded text differs from what its author wrote; null if the decoding was exact. */
+export function misreadingOf(text: string): string | null {
+  if (text.includes('\0')) return HAS_ZEROS;
+  return text.includes('\ufffd') ? NOT_UTF8 : null;
+}
+
+/** The password or token in a file: its first line. Throws if that line is in another encoding. */
 export function secretIn(bytes: Uint8Array): string {
-  return decodeText(bytes).split(/\r?\n/, 1)[0] ?? '';
+  const [secret = ''] = decodeText(bytes).split(/[\r\n]/, 1);
+  const misreading = misreadingOf(secret);
+  if (misreading !== null) throw new Error(`the first line ${misreading}`);
+  return secret;
 }

@@ -1,4 +1,5 @@
 import { existsSync, readFileSync } from 'node:fs';
+import { decodeText } from '../base/text-encoding.js';
 import type { ReplicaConfig, Topology } from '../config/topology.js';
 
 /** The name of the default topology file in the working directory. */
@@ -26,7 +27,7 @@ export async function ownCluster(): Promise<OwnCluster | null> {
 /** Whether the working directory is one that `kvorum init` has written for commands, where the topology runs no replica. */
 export function isAdminDirectory(): boolean {
   try {
-    return existsSync('clients') && /^local: *\[ *\]/m.test(readFileSync(OWN_TOPOLOGY, 'utf8'));
+    return existsSync('clients') && /^local: *\[ *\]/m.test(decodeText(readFileSync(OWN_TOPOLOGY)));
   } catch {
     return false;
   }

@@ -1,8 +1,8 @@
 import { Buffer } from 'node:buffer';
+import { createParser, type EventSourceMessage } from 'eventsource-parser';
 import { KvorumError } from '../base/errors/error.js';
 import { NO_BODY } from '../base/multiplex-format.js';
 import type { Body } from './answers.js';
-import { EventParser, type StreamEvent } from './event-stream.js';
 import { CallError, type StreamAnswer, type TextStream } from './http.js';
 import { parseObject, refusalOf, withoutAnswer } from './problems.js';
 import { rangesIn } from './watch-parts.js';
@@ -33,10 +33,12 @@ export class WatchStream {
   /** The replicas that the last redirect has named. */
   #holders: readonly Endpoint[] = [];
   #text: TextStream | null = null;
-  #parser = new EventParser();
+  /** The events that the last chunk has completed. */
+  #parsed: EventSourceMessage[] = [];
+  readonly #parser = createParser({ onEvent: (event) => void this.#parsed.push(event) });
   /** The events that `open` has read ahead. */
-  #first: readonly StreamEvent[] | null = null;
-  #reading: ((events: readonly StreamEvent[] | null) => void) | null = null;
+  #first: readonly EventSourceMessage[] | null = null;
+  #reading: ((events: readonly EventSourceMessage[] | null) => void) | null = null;
   #opening: AbortController | null = null;
   #isClosed = false;
   /** The replica that has ended the last connection for lack of history, which is asked last. */
@@ -135,7 +137,7 @@ export class WatchStream {
     endpoint.succeeded(answer.servedBy);
     this.#endpoint = endpoint;
     this.#text = answer.stream;
-    this.#parser = new EventParser();
+    this.#parser.reset();
     if (this.#isClosed) this.close();
     return id === null ? await this.#awaitStart() : null;
   }
@@ -157,19 +159,19 @@ export class WatchStream {
 
   /** Reads the first event of a new watch. Returns the reason if the watch has not begun. */
   async #awaitStart(): Promise<KvorumError | null> {
-    const events = await new Promise<readonly StreamEvent[] | null>((resolve) => this.read(resolve));
+    const events = await new Promise<readonly EventSourceMessage[] | null>((resolve) => this.read(resolve));
     const [first] = events ?? [];
-    if (first !== undefined && first.name !== 'end') {
+    if (first !== undefined && first.event !== 'end') {
       this.#first = events;
       return null;
     }
     this.#text?.close();
-    if (first?.name === 'end') return this.#problem(first);
+    if (first?.event === 'end') return this.#problem(first);
     return new KvorumError('watch_ended', 'The connection broke before the watch had begun');
   }
 
   /** Passes the next events, at once or when there are some; null once the connection has broken. */
-  read(then: (events: readonly StreamEvent[] | null) => void): void {
+  read(then: (events: readonly EventSourceMessage[] | null) => void): void {
     const first = this.#first;
     this.#first = null;
     this.#reading = then;
@@ -178,13 +180,15 @@ export class WatchStream {
   }
 
   readonly #onText = (text: string | null): void => {
-    const events = text === null ? null : this.#parser.push(text);
-    if (events?.length === 0) this.#text?.read(this.#onText);
-    else this.#reading?.(events);
+    if (text === null) return this.#reading?.(null);
+    this.#parsed = [];
+    this.#parser.feed(text);
+    if (this.#parsed.length === 0) this.#text?.read(this.#onText);
+    else this.#reading?.(this.#parsed);
   };
 
   /** Ends a connection that has broken, or has sent the event `end`. Throws if the watch cannot go on. */
-  async leave(end: StreamEvent | null): Promise<void> {
+  async leave(end: EventSourceMessage | null): Promise<void> {
     this.#text?.close();
     const error = end === null ? null : this.#problem(end);
     if (error !== null && isFinal(error)) throw error;
@@ -200,20 +204,20 @@ export class WatchStream {
     this.#text?.close();
   }
 
-  #problem(end: StreamEvent): KvorumError {
+  #problem(end: EventSourceMessage): KvorumError {
     const document = dataOf(end);
     const answer = { status: Number(document?.['status']), body: NO_BODY, session: null, servedBy: null };
     return refusalOf(this.#endpoint?.base ?? this.#requests.base, false, answer, document).error;
   }
 }
 
-function dataOf({ data }: StreamEvent): ReturnType<typeof parseObject> {
+function dataOf({ data }: EventSourceMessage): ReturnType<typeof parseObject> {
   return parseObject(Buffer.from(data));
 }
 
-function startOf(events: readonly StreamEvent[] | null): string | null {
+function startOf(events: readonly EventSourceMessage[] | null): string | null {
   const first = events?.[0];
-  return first?.name === 'progress' ? first.id : null;
+  return first?.event === 'progress' ? (first.id ?? null) : null;
 }
 
 function isFinal({ code, spec }: KvorumError): boolean {

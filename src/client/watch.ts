@@ -1,8 +1,8 @@
+import type { EventSourceMessage } from 'eventsource-parser';
 import { isKvorumError } from '../base/errors/error.js';
 import { onAbort } from '../base/on-abort.js';
 import { toItem, type Body, type GetResult } from './answers.js';
 import type { Bytes } from './bytes.js';
-import type { StreamEvent } from './event-stream.js';
 import type { KeyPrefix } from './key-prefix.js';
 import { idOf, isWithinState, partsAfter, rangesIn, type Named, type Part } from './watch-parts.js';
 import { WatchStream } from './watch-stream.js';
@@ -71,15 +71,15 @@ interface Start {
 interface Reader {
   readonly part: Part;
   readonly stream: WatchStream;
-  readonly onEvents: (events: readonly StreamEvent[] | null) => void;
-  events: readonly StreamEvent[];
+  readonly onEvents: (events: readonly EventSourceMessage[] | null) => void;
+  events: readonly EventSourceMessage[];
   /** The index of the next event. */
   at: number;
 }
 
 type Result = IteratorResult<WatchEvent, undefined>;
 
-const NO_EVENTS: readonly StreamEvent[] = [];
+const NO_EVENTS: readonly EventSourceMessage[] = [];
 const DONE: Result = Object.freeze({ done: true, value: undefined });
 
 /**
@@ -223,15 +223,15 @@ export class Watch implements AsyncIterableIterator<WatchEvent>, AsyncDisposable
     const { events, part } = reader;
     if (this.#isClosed) return;
     for (let event = events[reader.at]; event !== undefined; event = events[++reader.at]) {
-      if (event.name === 'message' || event.name === 'state') return void this.#offering.push(reader);
-      if (event.name === 'end') return void this.#reopen(reader, event);
+      if (event.event === undefined || event.event === 'state') return void this.#offering.push(reader);
+      if (event.event === 'end') return void this.#reopen(reader, event);
       part.id = event.id ?? part.id;
     }
     reader.events = NO_EVENTS;
     reader.stream.read(reader.onEvents);
   }
 
-  async #reopen({ onEvents, part, stream }: Reader, end: StreamEvent | null): Promise<void> {
+  async #reopen({ onEvents, part, stream }: Reader, end: EventSourceMessage | null): Promise<void> {
     if (this.#isClosed) return;
     try {
       await stream.leave(end);
@@ -256,7 +256,7 @@ export class Watch implements AsyncIterableIterator<WatchEvent>, AsyncDisposable
     }
   }
 
-  #take(part: Part, event: StreamEvent): WatchEvent {
+  #take(part: Part, event: EventSourceMessage): WatchEvent {
     const { changes, revision, synced } = JSON.parse(event.data) as Body;
     const own = (changes as readonly Body[]).map((change) => toChange(this.#start.keyPrefix.strip(change)));
     part.id = event.id ?? part.id;

@@ -39,7 +39,7 @@ export interface Palette {
   readonly faint: (text: string) => string;
 }
 
-const PLAIN: Palette = { error: (text) => text, warning: (text) => text, faint: (text) => text };
+export const PLAIN: Palette = { error: (text) => text, warning: (text) => text, faint: (text) => text };
 
 /** One diagnostic as lines for a person: place and message, then the line of the file with a caret beneath. */
 export function formatDiagnostic(diagnostic: Diagnostic, palette: Palette = PLAIN): string {

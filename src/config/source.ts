@@ -1,8 +1,19 @@
 import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { basename, dirname, join } from 'node:path';
-import { isAlias, isMap, isNode, isScalar, isSeq, LineCounter, parseDocument, type Document, type Node } from 'yaml';
+import {
+  isAlias,
+  isMap,
+  isNode,
+  isScalar,
+  isSeq,
+  LineCounter,
+  parseDocument,
+  visit,
+  type Document,
+  type Node,
+} from 'yaml';
 import { isError, messageOf } from '../base/errors/is-error.js';
-import { decodeText } from '../base/text-encoding.js';
+import { decodeText, misreadingOf } from '../base/text-encoding.js';
 import { printable, Reporter, type Diagnostic, type Origin } from './diagnostics.js';
 import { ConfigError } from './errors.js';
 import { findLookalikes } from './lookalikes.js';
@@ -93,6 +104,8 @@ export function parseSource(given: string, file: string): Source {
   const toDiagnostic = (start: number, end: number, message: string): Diagnostic => {
     return { severity: 'error', ...place(start, end), message: printable(message) };
   };
+  const misread = misreadIn(text, document);
+  if (misread !== null) throw new ConfigError([toDiagnostic(misread.start, misread.end, misread.message)]);
   const found = findLookalikes(text);
   const lookalikes = found.map(({ length, message, start }) => toDiagnostic(start, start + length, message));
   const isWrong = document.errors.length > 0 || found.some(({ certain }) => certain);
@@ -118,6 +131,19 @@ export function parseSource(given: string, file: string): Source {
     },
     excerptAt: (origin) => (origin.kind === 'file' ? (located.get(`${origin.line}:${origin.column}`) ?? null) : null),
   };
+}
+
+/** The first key or value that was saved in another encoding. Comments may be in any. */
+function misreadIn(text: string, document: Document): { start: number; end: number; message: string } | null {
+  let misread = null as ReturnType<typeof misreadIn>;
+  visit(document, {
+    Scalar(_key, { range }) {
+      const [start = 0, end = 0] = range ?? [];
+      const misreading = misreadingOf(text.slice(start, end));
+      if (misreading !== null) misread ??= { start, end, message: `this text ${misreading}` };
+    },
+  });
+  return misread;
 }
 
 function lineOf(diagnostic: Diagnostic | undefined): number | null {

@@ -56,7 +56,7 @@ t.test('a program refuses a command line that its usage does not describe', asyn
 });
 
 t.test('a program runs with the options of its usage', async (t) => {
-  const { status, stdout } = run('micro/main', '--filter', 'crc32c', '--seconds', '0.01');
+  const { status, stdout } = run('micro/main', '--filter', 'key-hash', '--seconds', '0.01');
   t.equal(status, 0);
-  t.matchStrict(stdout, /crc32c\//);
+  t.matchStrict(stdout, /key-hash\//);
 });

@@ -1,7 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import t from 'tap';
-import { paletteFor, wantsColour } from '../../src/cli/output/colour.js';
+import { paletteFor } from '../../src/cli/output/colour.js';
 import { formatTable } from '../../src/cli/output/table.js';
 
 const KVORUM = fileURLToPath(new URL('../../src/cli/kvorum.cjs', import.meta.url));
@@ -99,12 +99,12 @@ t.test('tables are aligned, and hostile text cannot drive the terminal', (t) => 
 });
 
 t.test('colour only where it is wanted', (t) => {
-  t.equal(wantsColour({ isTTY: true }, {}), true);
-  t.equal(wantsColour({ isTTY: false }, {}), false);
-  t.equal(wantsColour({}, { FORCE_COLOR: '1' }), true);
-  t.equal(wantsColour({ isTTY: true }, { NO_COLOR: '1' }), false);
-  t.equal(wantsColour({ isTTY: true }, { TERM: 'dumb' }), false);
-  t.equal(paletteFor({ isTTY: true }, {}).error('x'), '\u001b[31mx\u001b[0m');
+  const [red, env] = ['\u001b[31mx\u001b[39m', { TERM: 'xterm' }];
+  t.equal(paletteFor({ isTTY: true }, env).error('x'), red);
+  t.equal(paletteFor({ isTTY: false }, env).error('x'), 'x');
+  t.equal(paletteFor({}, { FORCE_COLOR: '1' }).error('x'), red);
+  t.equal(paletteFor({ isTTY: true }, { ...env, NO_COLOR: '1' }).error('x'), 'x');
+  t.equal(paletteFor({ isTTY: true }, { TERM: 'dumb' }).error('x'), 'x');
   t.equal(paletteFor({}, {}).error('x'), 'x');
   t.end();
 });

@@ -1,7 +1,6 @@
 import type { BenchSuite } from '../harness.js';
 import { bytesSuite } from './bytes.js';
 import { callsSuite } from './calls.js';
-import { crc32cSuite } from './crc32c.js';
 import { dottedSuite } from './dotted.js';
 import { enginesSuite } from './engines.js';
 import { formatsSuite } from './formats.js';
@@ -19,7 +18,6 @@ import { scriptsSuite } from './scripts.js';
 import { wireSuite } from './wire.js';
 
 export const SUITES: readonly BenchSuite[] = [
-  crc32cSuite,
   frameScanSuite,
   respScanSuite,
   keyHashSuite,

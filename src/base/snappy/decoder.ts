@@ -31,16 +31,9 @@ export function snappyLength(block: Uint8Array): SnappyLength {
 }
 
 /**
- * Decodes a Snappy block (format_description.txt of github.com/google/snappy), or throws RangeError. The portable
- * fallback, half as fast as the native library.
+ * Decodes at least the first `wantedBytes` of a block (format_description.txt of github.com/google/snappy) into `target`,
+ * which has the block's uncompressed length. The library decodes only whole blocks. Throws RangeError.
  */
-export function decodeSnappy(block: Uint8Array): Uint8Array {
-  const target = new Uint8Array(snappyLength(block).bytes);
-  decodeSnappyInto(block, target, Number.POSITIVE_INFINITY);
-  return target;
-}
-
-/** Decodes at least the first `wantedBytes` of a block into `target`, which has the block's uncompressed length. */
 export function decodeSnappyInto(block: Uint8Array, target: Uint8Array, wantedBytes: number): void {
   const end = block.length;
   let { at } = snappyLength(block);

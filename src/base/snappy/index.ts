@@ -1,11 +1,5 @@
-import { createRequire } from 'node:module';
-import { decodeSnappy, snappyLength } from './decoder.js';
-
-/** The subset of the `snappy` package in use. */
-interface Native {
-  compressSync(bytes: Uint8Array, options: { readonly copyOutputData: boolean }): Buffer;
-  uncompressSync(block: Uint8Array, options: { readonly copyOutputData: boolean }): Buffer;
-}
+import { compressSync, uncompressSync } from 'snappy';
+import { snappyLength } from './decoder.js';
 
 /** Copying the output is cheaper than a buffer with a finalizer: half the time at 4 KiB. */
 const OPTIONS = { copyOutputData: true } as const;
@@ -19,30 +13,16 @@ const SAMPLED_BYTES_MIN = 4 * SAMPLE_BYTES;
 /** Upper bound of the exponential backoff, in skipped inputs, after incompressible data. */
 const SKIPPED_MAX = 31;
 
-/** The cached native library; undefined before the first load. */
-let found: Native | null | undefined;
-
-/** Loads the native library. Returns null on platforms without a binary, which can decompress but not compress. */
-function native(): Native | null {
-  if (found !== undefined) return found;
-  try {
-    found = createRequire(import.meta.url)('snappy') as Native;
-  } catch {
-    found = null;
-  }
-  return found;
+/** Compresses to a Snappy block. */
+export function compress(bytes: Uint8Array): Uint8Array {
+  return compressSync(bytes, OPTIONS);
 }
 
-/** Compresses to a Snappy block. Returns null on platforms without an encoder. */
-export function compress(bytes: Uint8Array): Uint8Array | null {
-  return native()?.compressSync(bytes, OPTIONS) ?? null;
-}
-
-/** Compresses only if the saving is worthwhile and the platform has an encoder; otherwise returns null. */
+/** Compresses only if the saving is worthwhile; otherwise returns null. */
 export function compressWell(bytes: Uint8Array): Uint8Array | null {
   if (bytes.length >= SAMPLED_BYTES_MIN && compressWell(bytes.subarray(0, SAMPLE_BYTES)) === null) return null;
   const block = compress(bytes);
-  return block === null || block.length > bytes.length * SHARE_MAX ? null : block;
+  return block.length > bytes.length * SHARE_MAX ? null : block;
 }
 
 /** The uncompressed size of a block. Throws RangeError for an invalid preamble. */
@@ -54,10 +34,8 @@ export function uncompressedBytes(block: Uint8Array): number {
 export function uncompress(block: Uint8Array, bytesMax: number): Uint8Array {
   const { bytes } = snappyLength(block);
   if (bytes > bytesMax) throw new RangeError(`${bytes} compressed bytes, at most ${bytesMax} are allowed`);
-  const library = native();
-  if (library === null) return decodeSnappy(block);
   try {
-    return library.uncompressSync(block, OPTIONS);
+    return uncompressSync(block, OPTIONS) as Buffer;
   } catch (error) {
     throw new RangeError('a damaged compressed block', { cause: error });
   }

@@ -5,6 +5,7 @@ import { basename, join } from 'node:path';
 import { Command } from 'commander';
 import { systemClock } from '../../base/clock.js';
 import { KvorumError } from '../../base/errors/error.js';
+import { decodeText } from '../../base/text-encoding.js';
 import { certificatesIn } from '../../tls/credentials.js';
 import { commonNames } from '../../tls/identity.js';
 import { createAuthority, hostsIn, issue, subjectOf, type Validity } from '../../tls/issue.js';
@@ -148,7 +149,7 @@ function renewCommand(): Command {
 
 function readAuthority(path: string): string {
   try {
-    return readFileSync(path, 'utf8');
+    return decodeText(readFileSync(path));
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
     throw new KvorumError('usage', `There is no authority: ${reason}. Make one with kvorum certs init`, {
@@ -223,7 +224,7 @@ interface Described {
 
 function certificatesOf(file: string): X509Certificate[] {
   try {
-    return certificatesIn(readFileSync(file, 'utf8'), file);
+    return certificatesIn(decodeText(readFileSync(file)), file);
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);
     throw new KvorumError('certificate_invalid', reason, { cause: error });

@@ -3,7 +3,6 @@ import { statSync } from 'node:fs';
 import { Option, type Command } from 'commander';
 import { KvorumError } from '../../base/errors/error.js';
 import { isArchive, refuseTime, withSources } from '../../transfer/archive/cluster/archived-backup.js';
-import { exportDirectory } from '../../transfer/export/directory-export.js';
 import { confirmKeyspaces, exportBackup, exportCluster } from '../../transfer/export/export-source.js';
 import { exportPages } from '../../transfer/export/json-export.js';
 import { exportRdb } from '../../transfer/export/rdb-export.js';
@@ -93,8 +92,11 @@ async function exportFrom(
       'usage',
       'An RDB file is written from the running cluster: restore the source into one first',
     );
-  if (sources.length === 1 && !isArchive(first) && !isFile(first))
+  if (sources.length === 1 && !isArchive(first) && !isFile(first)) {
+    // Imported lazily: the module loads the storage and the state machine.
+    const { exportDirectory } = await import('../../transfer/export/directory-export.js');
     return await exportDirectory(first, { ...options, committedOnly: committed });
+  }
   const warn = (warning: string): void => progress.line(`warning: ${visible(warning)}`);
   const wanted = { at, keyspaces, isForRestore: false, progress, warn };
   await withSources(sources, wanted, (files) => exportPages(exportBackup(files, keyspace, warn), options));

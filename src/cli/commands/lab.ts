@@ -1,6 +1,7 @@
 import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import { Command, InvalidArgumentError, Option } from 'commander';
 import { KvorumError } from '../../base/errors/error.js';
+import { decodeText } from '../../base/text-encoding.js';
 import { suggest } from '../../config/suggest.js';
 import { startedByNpm, startedWithNohup, whenNpmIsGone } from '../../host/started-by.js';
 import type { LabDocument, RunDocument, SavedTimeline } from '../../lab/live/documents.js';
@@ -200,7 +201,7 @@ function plainCommand(name: string, description: string): Command {
 
 /** Reads a YAML file, or a JSON file, which is YAML too. */
 async function readDocument(file: string): Promise<unknown> {
-  const text = readFileSync(file, 'utf8');
+  const text = decodeText(readFileSync(file));
   const { parse } = await import('yaml');
   try {
     return parse(text) as unknown;

@@ -1,31 +1,17 @@
-import type { Palette } from '../../config/diagnostics.js';
+import { WriteStream } from 'node:tty';
+import { styleText } from 'node:util';
+import { PLAIN, type Palette } from '../../config/diagnostics.js';
 
-interface Terminal {
-  readonly isTTY?: boolean;
-}
+/** The stream has been checked already. Node.js 20.15 ignores the option, and checks none. */
+const UNCHECKED = { validateStream: false };
 
-/**
- * True when colour may go to the stream: it is a terminal, and neither NO_COLOR (https://no-color.org) nor TERM=dumb
- * says otherwise. A FORCE_COLOR other than 0 wins over all of that. Nothing is shown by colour alone.
- */
-export function wantsColour(
-  stream: Terminal,
-  env: Readonly<Record<string, string | undefined>> = process.env,
-): boolean {
-  const forced = env['FORCE_COLOR'];
-  if (forced !== undefined && forced !== '') return forced !== '0';
-  if (env['NO_COLOR'] !== undefined && env['NO_COLOR'] !== '') return false;
-  return stream.isTTY === true && env['TERM'] !== 'dumb';
-}
+const COLOURED: Palette = {
+  error: (text) => styleText('red', text, UNCHECKED),
+  warning: (text) => styleText('yellow', text, UNCHECKED),
+  faint: (text) => styleText('dim', text, UNCHECKED),
+};
 
-const plain = (text: string): string => text;
-const sgr =
-  (code: number) =>
-  (text: string): string =>
-    `\u001b[${code}m${text}\u001b[0m`;
-
-/** The colour palette for diagnostics on a stream. */
-export function paletteFor(stream: Terminal, env?: Readonly<Record<string, string | undefined>>): Palette {
-  if (!wantsColour(stream, env)) return { error: plain, warning: plain, faint: plain };
-  return { error: sgr(31), warning: sgr(33), faint: sgr(2) };
+/** The palette for diagnostics on a stream, by Node.js's rules for NO_COLOR, FORCE_COLOR and TERM. Nothing is shown by colour alone. */
+export function paletteFor({ isTTY }: { readonly isTTY?: boolean }, env: NodeJS.ProcessEnv = process.env): Palette {
+  return (isTTY === true || 'FORCE_COLOR' in env) && WriteStream.prototype.hasColors(env) ? COLOURED : PLAIN;
 }

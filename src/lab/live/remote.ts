@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { get, type IncomingMessage } from 'node:http';
+import { createParser, type EventSourceMessage } from 'eventsource-parser';
 import { KvorumError } from '../../base/errors/error.js';
-import { EventParser } from '../../client/event-stream.js';
 import type { LabDocument } from './documents.js';
 import { bodyOf, Requests, type JsonObject } from './requests.js';
 import { LOOPBACK } from './topology.js';
@@ -32,12 +32,13 @@ export class RemoteLab {
   /** Yields each new value of one member of the lab's state. Throws cannot_connect when the lab ends. */
   async *follow<Name extends keyof LabDocument>(name: Name): AsyncGenerator<LabDocument[Name], never> {
     const request = get({ host: LOOPBACK, port: this.#port, path: '/lab/events', agent: false });
-    const parser = new EventParser();
+    const events: EventSourceMessage[] = [];
+    const parser = createParser({ onEvent: (event) => void events.push(event) });
     try {
       const [response] = (await once(request, 'response')) as [IncomingMessage];
       for await (const chunk of response.setEncoding('utf8') as AsyncIterable<string>) {
-        for (const event of parser.push(chunk))
-          if (event.name === name) yield JSON.parse(event.data) as LabDocument[Name];
+        parser.feed(chunk);
+        for (const { data, event } of events.splice(0)) if (event === name) yield JSON.parse(data) as LabDocument[Name];
       }
     } catch {
       // A broken stream and an ended one both mean that the lab is gone.

@@ -1,12 +1,12 @@
 import { statSync } from 'node:fs';
 import { KvorumError } from '../../base/errors/error.js';
+import { textLines } from '../../base/text-lines.js';
 import { visible } from '../../base/visible.js';
 import { isExpiringField } from '../../kv/collections/chunk.js';
 import { ITEMS_BYTES } from '../backup/format/frames.js';
 import type { BackupItem } from '../backup/format/items.js';
 import { chunksOf } from '../shared/files/input-file.js';
 import { LineJoiner, readLine, type ExportedItem } from '../shared/json/json-lines.js';
-import { textLines } from '../shared/json/text-lines.js';
 import { checkSize, elementsProblem, shownKey } from '../shared/key-limits.js';
 import { barText } from '../shared/progress.js';
 import type { ImportContext, ImportSource, Page } from './import-source.js';

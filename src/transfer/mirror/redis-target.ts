@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer';
 import { randomBytes } from 'node:crypto';
+import { crc32c } from '@node-rs/crc32';
 import type { ChainableCommander } from 'ioredis';
-import { crc32c } from '../../../native-like/crc32c/index.js';
 import { assertDefined } from '../../base/assert.js';
 import { KvorumError } from '../../base/errors/error.js';
 import { hashSlot, hashTag } from '../../base/hash-slot.js';
@@ -356,7 +356,7 @@ interface ListedKey {
 }
 
 function checksumOf(value: Uint8Array | null): string | null {
-  return value === null ? null : crc32c(value, 0, value.length).toString(36);
+  return value === null ? null : crc32c(value).toString(36);
 }
 
 /** Concatenates a UTF-8 `prefix` and a latin1 `key`. */

@@ -1,4 +1,5 @@
 /** Requests to the HTTP API of the page's own origin, with the viewer's credentials. */
+import { createParser, type EventSourceMessage } from 'eventsource-parser';
 import { storedText } from './store.js';
 
 /** The Authorization header. It is kept per tab and never in a cookie, so that no other site can cause its use. */
@@ -72,13 +73,6 @@ export async function request<Result>(method: string, path: string, options: Req
   }
 }
 
-export interface ServerEvent {
-  /** The event's name; `message` if it has none. */
-  readonly name: string;
-  readonly id: string | null;
-  readonly data: string;
-}
-
 /**
  * Reads server-sent events until the stream breaks or `signal` aborts it, and resolves to the reason. EventSource
  * cannot be used, since it sends no Authorization header.
@@ -86,22 +80,22 @@ export interface ServerEvent {
 export async function readEvents(
   path: string,
   signal: AbortSignal,
-  onEvent: (event: ServerEvent) => void,
+  onEvent: (event: EventSourceMessage) => void,
 ): Promise<Problem> {
   const own = new AbortController();
   let timer = setTimeout(() => own.abort(), SILENCE_MS_MAX);
   try {
     const { body } = await send('GET', path, { signal: AbortSignal.any([signal, own.signal]) });
     const reader = body?.pipeThrough(new TextDecoderStream()).getReader();
-    let rest = '';
+    const events: EventSourceMessage[] = [];
+    const parser = createParser({ onEvent: (event) => void events.push(event) });
     for (let chunk = await reader?.read(); chunk?.done === false; chunk = await reader?.read()) {
       clearTimeout(timer);
       timer = setTimeout(() => own.abort(), SILENCE_MS_MAX);
-      const blocks = (rest + chunk.value).split('\n\n');
-      rest = blocks.pop() ?? '';
-      for (const event of blocks.map(parseEvent)) {
-        if (event.name === 'end') return parseProblem(event.data, 503);
-        if (event.data !== '' && !signal.aborted) onEvent(event);
+      parser.feed(chunk.value);
+      for (const event of events.splice(0)) {
+        if (event.event === 'end') return parseProblem(event.data, 503);
+        if (!signal.aborted) onEvent(event);
       }
     }
     return toProblem(null);
@@ -111,13 +105,6 @@ export async function readEvents(
     clearTimeout(timer);
     own.abort();
   }
-}
-
-function parseEvent(block: string): ServerEvent {
-  const lines = block.split('\n');
-  const field = (name: string): string | undefined =>
-    lines.find((line) => line.startsWith(`${name}: `))?.slice(name.length + 2);
-  return { name: field('event') ?? 'message', id: field('id') ?? null, data: field('data') ?? '' };
 }
 
 /** Resolves after the pause before reconnection attempt `failures`: 250 ms at first, doubling up to 4 s. */

@@ -1,6 +1,7 @@
 /** The page's connection to GET /admin/live, which reconnects by itself. */
+import type { EventSourceMessage } from 'eventsource-parser';
 import type { ClusterView, SessionView, TrafficView } from '../../observe/cluster-view.js';
-import { authorization, backOff, readEvents, type Problem, type ServerEvent } from './http.js';
+import { authorization, backOff, readEvents, type Problem } from './http.js';
 import { Store } from './store.js';
 
 /** The time span of the charts. */
@@ -52,7 +53,7 @@ async function connect(): Promise<void> {
   const { signal } = connection;
   for (let failures = 0; !signal.aborted; failures++) {
     const problem = await readEvents('admin/live', signal, (event) => {
-      if (event.name === 'cluster') failures = 0;
+      if (event.event === 'cluster') failures = 0;
       receive(event);
     });
     if (signal.aborted) return;
@@ -65,9 +66,9 @@ async function connect(): Promise<void> {
   }
 }
 
-function receive({ data, name }: ServerEvent): void {
-  if (name === 'session') live.value = { ...live.value, session: JSON.parse(data) as SessionView };
-  if (name !== 'cluster') return;
+function receive({ data, event }: EventSourceMessage): void {
+  if (event === 'session') live.value = { ...live.value, session: JSON.parse(data) as SessionView };
+  if (event !== 'cluster') return;
   const cluster = JSON.parse(data) as ClusterView;
   live.value = { ...live.value, phase: 'live', problem: null, cluster, history: extend(live.value.history, cluster) };
 }

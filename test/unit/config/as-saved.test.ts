@@ -27,7 +27,7 @@ t.test('files as editors and shells save them', async (t) => {
     'UTF-8 with a mark': `\ufeff${TEXT}`,
     'UTF-16': utf16,
     'UTF-16, big endian': Buffer.from(utf16).swap16(),
-    'UTF-16 without a mark': utf16.subarray(2),
+    'Latin-1 in a comment': Buffer.concat([Buffer.from('# Zürich\n', 'latin1'), Buffer.from(TEXT)]),
     'Windows line ends': TEXT.replaceAll('\n', '\r\n'),
     'old Mac line ends': TEXT.replaceAll('\n', '\r'),
   };
@@ -36,6 +36,21 @@ t.test('files as editors and shells save them', async (t) => {
     writeFileSync(file, bytes);
     const { file: _name, ...topology } = loadTopology({ file }).topology;
     t.strictSame(topology, expected, form);
+  }
+});
+
+t.test('a value in another encoding is refused, and not misread', async (t) => {
+  const file = join(testDirectory(t), 'a.yaml');
+  for (const value of ['/srv/zürich', '"/srv/zürich"']) {
+    writeFileSync(file, `${SMALL}dataDir: ${value}\n`, 'latin1');
+    t.strictSame(errors({ file }), ['3: this text is not UTF-8; save the file as UTF-8']);
+  }
+  for (const text of [SMALL, TEXT]) {
+    writeFileSync(file, text, 'utf16le');
+    t.matchStrict(
+      errors({ file }).join('\n'),
+      /^\d+: this text has zero bytes, as UTF-16 without a byte-order mark .*$/,
+    );
   }
 });
 

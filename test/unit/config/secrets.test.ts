@@ -55,10 +55,23 @@ t.test('no message about a topology shows a secret', async (t) => {
 t.test('password files are decoded alike by the replica and the command line', async (t) => {
   const path = join(testDirectory(t), 'password');
   const utf16 = Buffer.from('\ufeffsécret-123\r\n', 'utf16le');
-  for (const bytes of [Buffer.from('\ufeffsécret-123\r\n'), utf16.subarray(2), Buffer.from(utf16).swap16(), utf16]) {
+  for (const bytes of [
+    Buffer.from('\ufeffsécret-123\r\n'),
+    Buffer.from('sécret-123\rmore'),
+    Buffer.from(utf16).swap16(),
+    utf16,
+  ]) {
     writeFileSync(path, bytes);
     t.equal(passwordIn(path), 'sécret-123');
   }
   const { topology } = loadTopology({ text: `${HEAD}auth: { passwordFile: ${JSON.stringify(path)} }` });
   t.ok(await isPassword('sécret-123', (await userOfTopology(topology))?.password ?? null));
+  for (const [encoding, message] of [
+    ['latin1', /the first line is not UTF-8/],
+    ['utf16le', /the first line has zero bytes/],
+  ] as const) {
+    writeFileSync(path, 'secret-123é', encoding);
+    t.throws(() => passwordIn(path), { message }, encoding);
+    await t.rejects(userOfTopology(topology), { message }, encoding);
+  }
 });

@@ -1,5 +1,5 @@
 import t from 'tap';
-import { decodeSnappy } from '../../../src/base/snappy/decoder.js';
+import { decodeSnappyInto } from '../../../src/base/snappy/decoder.js';
 import { compress, uncompress, uncompressedBytes } from '../../../src/base/snappy/index.js';
 import { timeOf, withTime } from '../../../src/kv/batch-time.js';
 import {
@@ -19,10 +19,11 @@ const document = fc
   .array(fc.tuple(fc.string({ maxLength: 12 }), fc.nat({ max: 40 })), { maxLength: 200 })
   .map((parts) => Buffer.from(parts.map(([text, times]) => text.repeat(times)).join('')));
 
-function compressed(bytes: Uint8Array): Uint8Array {
-  const block = compress(bytes);
-  if (block === null) throw new Error('this platform has an encoder');
-  return block;
+/** Decodes a whole block with the decoder of prefixes. */
+function decodeSnappy(block: Uint8Array): Uint8Array {
+  const target = new Uint8Array(uncompressedBytes(block));
+  decodeSnappyInto(block, target, Number.POSITIVE_INFINITY);
+  return target;
 }
 
 const json = (at: number): string =>
@@ -40,7 +41,7 @@ function random(bytes: number): string {
 t.test('what the library compresses, both decoders give back', (t) => {
   fc.assert(
     fc.property(document, (bytes) => {
-      const block = compressed(bytes);
+      const block = compress(bytes);
       t.equal(uncompressedBytes(block), bytes.length);
       t.ok(bytes.equals(uncompress(block, bytes.length)), 'the library');
       t.ok(bytes.equals(decodeSnappy(block)), 'ours');
@@ -53,7 +54,7 @@ t.test('damaged blocks are refused by both decoders, or give as many bytes as th
   const damage = fc.array(fc.tuple(fc.nat(), fc.nat({ max: 255 })), { minLength: 1, maxLength: 4 });
   fc.assert(
     fc.property(document, damage, fc.nat(), (bytes, changes, cut) => {
-      const block = Uint8Array.from(compressed(bytes));
+      const block = Uint8Array.from(compress(bytes));
       for (const [at, value] of changes) block[at % block.length] = value;
       const damaged = block.subarray(0, block.length - (cut % 3));
       const results = [decodeSnappy, (given: Uint8Array) => uncompress(given, 1 << 20)].map((decode) => {
@@ -75,7 +76,7 @@ t.test('a length that the bytes cannot hold takes no memory', (t) => {
   const bomb = Uint8Array.from([0xff, 0xff, 0xff, 0xff, 0x0f, 0]);
   t.throws(() => uncompress(bomb, Number.POSITIVE_INFINITY), RangeError);
   t.throws(() => decodeSnappy(bomb), RangeError);
-  t.throws(() => uncompress(compressed(Buffer.alloc(5000)), 4999), /at most 4999/);
+  t.throws(() => uncompress(compress(Buffer.alloc(5000)), 4999), /at most 4999/);
   t.end();
 });
 
@@ -107,7 +108,7 @@ t.test('damaged compressed batches are no batches', (t) => {
   t.notOk(validateBatch(packed.subarray(0, -1)), 'cut short');
   t.notOk(validateBatch(Uint8Array.from([0x1a])), 'without a length');
   t.notOk(validateBatch(Uint8Array.from([...packed, ...packed])), 'two of them');
-  const nested = compressed(Buffer.concat([packed]));
+  const nested = compress(Buffer.concat([packed]));
   t.notOk(validateBatch(Uint8Array.from([0x1a, nested.length & 0x7f, nested.length >> 7, ...nested])), 'nested');
   t.notOk(validateBatch(Uint8Array.from([...batchOf({ operations: [put('a', '1')] }), ...packed])), 'beside commands');
   t.end();

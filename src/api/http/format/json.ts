@@ -1,7 +1,6 @@
 import { Buffer, isUtf8 } from 'node:buffer';
 import { KvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
-import { findJsonError } from './json-position.js';
 
 /**
  * The deepest JSON nesting that is accepted. A million open brackets would block JSON.parse for a quarter of a second.
@@ -48,9 +47,8 @@ export function member(object: JsonObject, name: string): unknown {
 function parse(text: string): unknown {
   try {
     return JSON.parse(text);
-  } catch {
-    const { line, column, found } = findJsonError(text);
-    throw new KvorumError('malformed_json', `Unexpected ${found} at line ${line}, column ${column}`);
+  } catch (error) {
+    throw new KvorumError('malformed_json', (error as SyntaxError).message);
   }
 }
 

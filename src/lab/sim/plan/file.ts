@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { KvorumError } from '../../../base/errors/error.js';
+import { decodeText } from '../../../base/text-encoding.js';
 import type { Plan } from './plan.js';
 import { checkPlan } from './schema.js';
 
@@ -17,7 +18,7 @@ export function formatPlanFile({ about, plan }: PlanFile): string {
 export function loadPlanFile(path: string): PlanFile {
   let value: unknown;
   try {
-    value = JSON.parse(readFileSync(path, 'utf8'));
+    value = JSON.parse(decodeText(readFileSync(path)));
   } catch (error) {
     throw new KvorumError('usage', `${path}: ${(error as Error).message}`, { cause: error });
   }

@@ -12,7 +12,6 @@ import { bytesText, type Progress } from '../../shared/progress.js';
 import { recordsOf, type Contents } from '../contents.js';
 import { planAt, reachOf, restorableSpans, type Choice } from '../coverage.js';
 import { BLOBS, originOf, SEGMENTS } from '../objects.js';
-import { backupAt } from '../replay.js';
 import { isDamage, openArchive } from '../segments.js';
 import { surveyArchive, type Survey } from '../survey.js';
 import type { ArchiveTarget } from '../target.js';
@@ -143,6 +142,8 @@ export async function withStores<Result>(
 }
 
 async function replayTo(file: string, target: ArchiveTarget, found: Survey, wanted: Wanted): Promise<void> {
+  // Imported lazily: the module loads the state machine, which a backup file does not need.
+  const { backupAt } = await import('../replay.js');
   const { progress } = wanted;
   const newestCatalog = ({ contents }: Survey): string | undefined => recordsOf(contents, 'catalog').at(-1)?.id;
   const attempt = async (known: Survey): Promise<void> => {

@@ -8,8 +8,8 @@ import { failureOf } from '../../../base/errors/failure.js';
 import { systemScheduler } from '../../../base/scheduler.js';
 import { UNKNOWN_MEMBERSHIP } from '../../../engines/raft/membership.js';
 import { nodeFileSystem } from '../../../storage/node-file-system.js';
-import { RunHost, RunStore } from '../../../storage/runs/index.js';
 import type { CheckpointChange, CheckpointMark, CheckpointReader, KeyRange } from '../../../storage/storage.js';
+import type * as Runs from '../../../storage/runs/index.js';
 import { temporary } from './temporary.js';
 
 /** A placeholder for the checkpoint mark, which only recovery reads: a scratch store is never reopened. */
@@ -36,16 +36,21 @@ export function scratchFailure(cause: unknown): KvorumError {
 export class ScratchDisk {
   readonly #directory: string;
   readonly #remove: () => void;
-  readonly #host = new RunHost({ fs: nodeFileSystem, scheduler: systemScheduler, jobs: 'thread' });
-  readonly #stores: RunStore[] = [];
+  readonly #runs: typeof Runs;
+  readonly #host: Runs.RunHost;
+  readonly #stores: Runs.RunStore[] = [];
 
-  private constructor(directory: string) {
+  private constructor(runs: typeof Runs, directory: string) {
+    this.#runs = runs;
+    this.#host = new runs.RunHost({ fs: nodeFileSystem, scheduler: systemScheduler, jobs: 'thread' });
     this.#directory = directory;
     this.#remove = temporary(directory);
   }
 
   static async create(): Promise<ScratchDisk> {
-    return new ScratchDisk(await mkdtemp(join(tmpdir(), 'kvorum-import-')));
+    // Imported lazily: the store loads two addons, and most runs of the commands need no scratch disk.
+    const runs = await import('../../../storage/runs/index.js');
+    return new ScratchDisk(runs, await mkdtemp(join(tmpdir(), 'kvorum-import-')));
   }
 
   /** A path for a file that is removed with the disk. */
@@ -54,10 +59,10 @@ export class ScratchDisk {
   }
 
   /** An empty store, which is closed with the disk. */
-  newRunStore(): RunStore {
+  newRunStore(): Runs.RunStore {
     const directory = join(this.#directory, String(this.#stores.length));
     mkdirSync(directory);
-    const store = new RunStore(this.#host, directory);
+    const store = new this.#runs.RunStore(this.#host, directory);
     this.#stores.push(store);
     return store;
   }

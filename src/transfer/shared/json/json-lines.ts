@@ -1,6 +1,7 @@
 import { Buffer } from 'node:buffer';
 import { bytesDocument, decodeBase64 } from '../../../api/http/format/bytes.js';
 import { KvorumError } from '../../../base/errors/error.js';
+import type { TextLine } from '../../../base/text-lines.js';
 import { nameOf } from '../../../client/bytes.js';
 import { elementsOf, StreamOrder, type CollectionChunk, type Element } from '../../../kv/collections/chunk.js';
 import { COLLECTION_TYPES, type CollectionType, type KeyString } from '../../../kv/types.js';
@@ -8,7 +9,6 @@ import { ChunkCutter } from '../../backup/format/chunks.js';
 import type { BackupItem, BackupValue } from '../../backup/format/items.js';
 import { shownKey } from '../key-limits.js';
 import { elementJson, ElementParser, isObject } from './json-elements.js';
-import type { TextLine } from './text-lines.js';
 
 /** One line of an export: a key with its values, or with some of its elements. */
 export interface ExportedItem {

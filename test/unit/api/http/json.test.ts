@@ -1,9 +1,6 @@
 import t from 'tap';
 import { isKvorumError } from '../../../../src/base/errors/error.js';
-import { findJsonError } from '../../../../src/api/http/format/json-position.js';
 import { member, parseJsonObject } from '../../../../src/api/http/format/json.js';
-import { containing } from '../../../fixtures/patterns.js';
-import * as fc from '../../../fixtures/fast-check.js';
 
 function refusal(body: string | Buffer): string {
   try {
@@ -14,79 +11,25 @@ function refusal(body: string | Buffer): string {
   }
 }
 
-t.test('errors name line and column', async (t) => {
+t.test('a syntax error names its position or its token', async (t) => {
   for (const [text, found] of [
-    ['{"a" 1}', "Unexpected '1' at line 1, column 6"],
-    ['{"a":1,}', "Unexpected '}' at line 1, column 8"],
-    ['{\n  "a": tru\n}', "Unexpected 't' at line 2, column 8"],
-    ['{"a":01}', "Unexpected '1' at line 1, column 7"],
-    ['{"a":"x', 'Unexpected the end at line 1, column 8'],
-    ['{"a":"\\x"}', "Unexpected 'x' at line 1, column 8"],
-    ['{"a":"\\u12g4"}', "Unexpected 'u' at line 1, column 8"],
-    ['{"a":"\t"}', 'Unexpected character 9 at line 1, column 7'],
-    ['{"a":1}}', "Unexpected '}' at line 1, column 8"],
-    ['{"a":[1,2}', "Unexpected '}' at line 1, column 10"],
-    ["{'a':1}", "Unexpected ''' at line 1, column 2"],
-    ['{"a":-}', "Unexpected '-' at line 1, column 6"],
+    ['{"a" 1}', 'at position 5'],
+    ['{"a":1,}', 'at position 7'],
+    ['{\n  "a": tru\n}', "Unexpected token '\n'"],
+    ['{"a":01}', 'at position 6'],
+    ['{"a":"x', 'at position 7'],
+    ['{"a":"\\x"}', 'at position 7'],
+    ['{"a":"\t"}', 'at position 6'],
+    ['{"a":1}}', 'at position 7'],
+    ['{"a":[1,2}', 'at position 9'],
+    ["{'a':1}", 'at position 1'],
   ] as const) {
-    t.equal(refusal(text), `malformed_json: ${found}`, text);
+    t.matchStrict(refusal(text), new RegExp(`^malformed_json: .*${found}(?!\\d)`), text);
   }
   t.matchStrict(refusal(''), /malformed_json: The body is empty/);
   t.matchStrict(refusal(Buffer.from([0x22, 0xff, 0x22])), /not valid UTF-8/);
   t.matchStrict(refusal('[1]'), /bad_request/);
   t.matchStrict(refusal('null'), /bad_request/);
-});
-
-t.test('the position is found wherever JSON.parse fails, and only there', async () => {
-  const pieces = fc.constantFrom(
-    '{',
-    '}',
-    '[',
-    ']',
-    ',',
-    ':',
-    '"a"',
-    '"',
-    '\\',
-    '1',
-    '-0.5e3',
-    'true',
-    'nul',
-    ' ',
-    '\n',
-  );
-  fc.assert(
-    fc.property(fc.array(pieces, { maxLength: 12 }), (parts) => {
-      const text = parts.join('');
-      const { line, column } = findJsonError(text);
-      const offset =
-        text
-          .split('\n')
-          .slice(0, line - 1)
-          .join('\n').length +
-        (line > 1 ? 1 : 0) +
-        column -
-        1;
-      try {
-        JSON.parse(text);
-        return offset === text.length;
-      } catch {
-        // The text before the error's offset must be a prefix of valid JSON.
-        return findJsonError(text.slice(0, offset)).found === 'the end';
-      }
-    }),
-    { numRuns: 3000 },
-  );
-});
-
-t.test('whatever JSON.parse accepts has no error', async () => {
-  fc.assert(
-    fc.property(fc.json({ maxDepth: 5 }), (text) => {
-      const { line, column, found } = findJsonError(text);
-      return found === 'the end' && line === text.split('\n').length && column > 0;
-    }),
-    { numRuns: 1000 },
-  );
 });
 
 t.test('deep nesting is refused before it is parsed', async (t) => {
@@ -97,7 +40,6 @@ t.test('deep nesting is refused before it is parsed', async (t) => {
   t.matchStrict(reason, /nested deeper than 32/);
   t.equal(refusal(`{"a":"${'['.repeat(1000)}","b":"\\"${'{'.repeat(1000)}"}`), 'none', 'brackets in strings are text');
   t.equal(refusal(`{"a":${'[[],'.repeat(20)}1${']'.repeat(20)}}`), 'none', 'wide is not deep');
-  t.matchStrict(findJsonError('['.repeat(100_000)).found, containing('the end'));
 });
 
 t.test('half a surrogate pair has no UTF-8 form', async (t) => {

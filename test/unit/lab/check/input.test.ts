@@ -23,7 +23,6 @@ t.test('a history as editors, PowerShell and spreadsheets save it', async (t) =>
     'UTF-8 with a mark': `\ufeff${HISTORY}`,
     'UTF-16': utf16,
     'UTF-16, big endian': Buffer.from(utf16).swap16(),
-    'UTF-16 without a mark': utf16.subarray(2),
     'Windows line ends': HISTORY.replaceAll('\n', '\r\n'),
     'old Mac line ends': HISTORY.replaceAll('\n', '\r'),
     'numbers in quotes': quoted,
@@ -44,6 +43,8 @@ t.test('a history as editors, PowerShell and spreadsheets save it', async (t) =>
   const latin = join(dir, 'latin1.ndjson');
   writeFileSync(latin, HISTORY.replace('"x"', '"\u00fc"'), 'latin1');
   await t.rejects(readHistory(latin, 'h', KINDS, false), { message: /^h:1: the line is not UTF-8; save the file as/ });
+  writeFileSync(latin, utf16.subarray(2));
+  await t.rejects(readHistory(latin, 'h', KINDS, false), { message: /^h:1: the line has zero bytes, as UTF-16/ });
 });
 
 t.test('no model takes neighbours of nanoseconds since 1970 for concurrent', async (t) => {

@@ -1,8 +1,8 @@
 import t from 'tap';
 import { createPrng, type Prng } from '../../../../src/base/prng.js';
+import { textLines } from '../../../../src/base/text-lines.js';
 import type { BackupItem } from '../../../../src/transfer/backup/format/items.js';
 import { lineOf, readLine, type ExportedItem } from '../../../../src/transfer/shared/json/json-lines.js';
-import { textLines } from '../../../../src/transfer/shared/json/text-lines.js';
 import { exactly } from '../../../fixtures/patterns.js';
 
 async function read(file: Buffer, pieceBytes = 7): Promise<ExportedItem[]> {
@@ -45,9 +45,9 @@ t.test('what is exported is imported, however the file was saved since', async (
     const saved = text.replaceAll('\n', end + (prng.between(0, 1) === 0 ? '' : end));
     const whole = prng.between(0, 1) === 0 ? saved : saved.trimEnd();
     const bom = prng.between(0, 1) === 0 ? '' : '\ufeff';
-    const utf16 = prng.between(0, 1) === 0;
+    const utf16 = prng.between(0, 1) === 0 && bom !== '';
     const bytes = Buffer.from(bom + whole, utf16 ? 'utf16le' : 'utf8');
-    const file = utf16 && bom !== '' && prng.between(0, 1) === 0 ? Buffer.from(bytes).swap16() : bytes;
+    const file = utf16 && prng.between(0, 1) === 0 ? Buffer.from(bytes).swap16() : bytes;
     t.strictSame((await read(file, prng.between(1, 50))).map(plain), items.map(plain), `seed ${seed}`);
   }
 });
@@ -73,5 +73,7 @@ t.test('what is wrong is named with its line', async (t) => {
     await t.rejects(read(file), { code: exactly('usage'), message }, line);
   }
   await t.rejects(read(Buffer.from([0x7b, 0x0a, 0xe9, 0x0a])), /f:1 is not JSON/);
-  await t.rejects(read(Buffer.from('{"key":"é","value":"1"}', 'latin1')), /f:1 is not UTF-8/);
+  await t.rejects(read(Buffer.from('{"key":"é","value":"1"}', 'latin1')), /f:1: the line is not UTF-8/);
+  await t.rejects(read(Buffer.from('{"key":"a","value":"1"}', 'utf16le')), /f:1: the line has zero bytes, as UTF-16/);
+  await t.rejects(read(Buffer.from('\ufeff{"key":"a"}', 'utf16le').subarray(0, -1)), /f begins as UTF-16, but is not/);
 });

@@ -1,4 +1,4 @@
-import { crc32c } from '../../../../../native-like/crc32c/index.js';
+import { crc32c } from '@node-rs/crc32';
 import { BATCH_SIBLINGS_MAX } from '../../../../kv/dotted/merge.js';
 import type { OriginId } from '../../../../base/brand.js';
 import { compareTimestamps, covers, type Dot, type Timestamp, type Vector } from '../../../../base/dot.js';
@@ -106,7 +106,7 @@ export class GroundTruth {
     if (header === null) throw new Violation('batches-decode', `${who} has a batch that does not decode`);
     this.#seen.add(encoded);
     const { boot, commands, counter, origin, payload, seq } = header;
-    const crc = crc32c(encoded, 0, encoded.length);
+    const crc = crc32c(encoded);
     const log = this.#batches.get(origin) ?? new Map<number, KnownBatch>();
     const known = log.get(seq);
     if (known !== undefined) {

@@ -1,4 +1,4 @@
-import { crc32c } from '../../../../../native-like/crc32c/index.js';
+import { crc32c } from '@node-rs/crc32';
 import type { GroupId, LogIndex, ReplicaId, Term } from '../../../../base/brand.js';
 import type { Entry } from '../../../../engines/raft/messages.js';
 import { hasTime } from '../../../../kv/batch-time.js';
@@ -110,7 +110,7 @@ export class ApplyChecks implements Observer {
   #first(id: ReplicaId, entry: Entry, member: RaftMember): void {
     const { revision } = member;
     const fresh = entry.kind === 'commands' ? this.#freshCommands(id, entry, member) : 0;
-    const payloadCrc = crc32c(entry.payload, 0, entry.payload.length);
+    const payloadCrc = crc32c(entry.payload);
     const committed = this.#facts.committed[entry.index];
     if (committed !== undefined && committed.term !== entry.term) {
       throw new Violation(
@@ -132,7 +132,7 @@ export class ApplyChecks implements Observer {
   }
 
   #again(id: ReplicaId, entry: Entry, known: Applied, revision: number): void {
-    const payloadCrc = crc32c(entry.payload, 0, entry.payload.length);
+    const payloadCrc = crc32c(entry.payload);
     if (known.term !== entry.term || known.payloadCrc !== payloadCrc) {
       throw new Violation(
         'state-machine-safety',

@@ -1,4 +1,4 @@
-import { crc32c } from '../../../../../native-like/crc32c/index.js';
+import { crc32c } from '@node-rs/crc32';
 import type { GroupId, LogIndex, Term } from '../../../../base/brand.js';
 import type { Entry, RaftMessage } from '../../../../engines/raft/messages.js';
 import type { StoredRecord } from '../../../../storage/wal/unit-encoder.js';
@@ -70,7 +70,7 @@ export class LogChecks implements Observer {
     if (this.#seen.has(entry)) return;
     if (prevTerm !== null) this.#seen.add(entry);
     const key = keyOf(entry.index, entry.term);
-    const payloadCrc = crc32c(entry.payload, 0, entry.payload.length);
+    const payloadCrc = crc32c(entry.payload);
     const known = this.#written.get(key);
     if (known === undefined) {
       this.#written.set(key, { prevTerm, payloadCrc, kind: entry.kind, by: who });
