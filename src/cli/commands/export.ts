@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { statSync } from 'node:fs';
 import { Option, type Command } from 'commander';
 import { KvorumError } from '../../base/errors/error.js';
-import { isArchive, refuseTime, withSources } from '../../transfer/archive/cluster/archived-backup.js';
+import { isArchive, refuseTime, withSources } from '../../transfer/archive/cluster/sources.js';
 import { confirmKeyspaces, exportBackup, exportCluster } from '../../transfer/export/export-source.js';
 import { exportPages } from '../../transfer/export/json-export.js';
 import { exportRdb } from '../../transfer/export/rdb-export.js';

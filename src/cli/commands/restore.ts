@@ -1,7 +1,7 @@
 import { Option, type Command } from 'commander';
 import { KvorumError } from '../../base/errors/error.js';
 import type { KvorumClient } from '../../client/client.js';
-import { withSources } from '../../transfer/archive/cluster/archived-backup.js';
+import { withSources } from '../../transfer/archive/cluster/sources.js';
 import { readChain, type BackupChain, type NamedFile } from '../../transfer/backup/backup-chain.js';
 import type { BackupSummary } from '../../transfer/backup/format/checker.js';
 import { restoreBackup, type Restored } from '../../transfer/backup/restore/restore-backup.js';

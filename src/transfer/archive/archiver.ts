@@ -1,7 +1,9 @@
 /** The archiver: it claims an archive at the cluster, and keeps the archive up to date while it holds the claim (FORMAT.md). */
 import { isKvorumError, KvorumError } from '../../base/errors/error.js';
+import { keepAuditing } from './audit.js';
 import { CatalogFollower, checkCluster, completeCatalog } from './catalog.js';
 import { Chains, type ChainTuning } from './chains.js';
+import { keepExpiring } from './expiry.js';
 import { retentionOf } from './retention.js';
 import { isDamage, openArchive, type OpenedArchive } from './segments.js';
 import { CLAIM_MS, type ArchiveSource, type Catalog, type Report, type Verdict } from './source.js';
@@ -13,6 +15,8 @@ export interface Tuning extends WriterTuning, ChainTuning {
   readonly catalogPollMs: number;
   /** The time between two reports, which must be well below CLAIM_MS. */
   readonly reportMs: number;
+  /** The time between two checks that the target still has the objects of the newest state. */
+  readonly auditMs: number;
 }
 
 const MIB = 1024 * 1024;
@@ -71,9 +75,11 @@ export class Archiver {
     while (!this.#isStopped) {
       const tenure = (this.#tenure = new Tenure(this.#options));
       try {
-        await this.#write(tenure, await this.#claim(tenure));
+        const claim = await this.#claim(tenure);
+        if (claim !== null) await this.#write(tenure, claim);
       } catch (error) {
-        if (error !== ENDED) throw error;
+        // A failed task ends the tenure, and so unwinds the writer with ENDED.
+        if (error !== ENDED || tenure.failure !== null) throw tenure.failure ?? error;
       } finally {
         tenure.end();
       }
@@ -86,12 +92,12 @@ export class Archiver {
     this.#tenure.end();
   }
 
-  /** Waits as a standby until the cluster grants the claim. */
-  async #claim(tenure: Tenure): Promise<Claim> {
+  /** Waits as a standby until the cluster grants the claim. Resolves to null if the claim is lost or given up at once. */
+  async #claim(tenure: Tenure): Promise<Claim | null> {
     const { keepMs, newWriter, onNotice, source, target } = this.#options;
     const writer = newWriter();
     const open = async (): Promise<Pick<Claim, 'catalog' | 'opened'>> => {
-      const opened = await tenure.persist(`reading ${target.address}`, () =>
+      const opened = await tenure.retry(`reading ${target.address}`, () =>
         openArchive(target).catch((error: Error) => (isDamage(error) ? error : Promise.reject(error))),
       );
       // Starting anew would delete what the missing object still makes restorable, if it is put back.
@@ -100,14 +106,14 @@ export class Archiver {
           opened.code,
           `${opened.message}. To go on without it, archive to a new prefix or directory`,
         );
-      const catalog = await tenure.persist('reading the catalog', () =>
+      const catalog = await tenure.retry('reading the catalog', () =>
         completeCatalog(source, opened.contents?.summary),
       );
       if (opened.contents !== null) checkCluster(target.address, opened.contents.summary, catalog);
       return { catalog, opened };
     };
     const ask = ({ contents }: OpenedArchive): Promise<Verdict> =>
-      tenure.persist('the report to the cluster', () =>
+      tenure.retry('the report to the cluster', () =>
         this.#report({ writer, reports: contents?.summary.reports ?? 0 }),
       );
     const first = await open();
@@ -120,10 +126,10 @@ export class Archiver {
     // The previous archiver may have written until the claim was granted.
     const { catalog, opened } = await open();
     const verdict = this.#checked(await ask(opened));
-    if (verdict === null) throw ENDED;
+    if (verdict === null) return null;
     if (opened.lastSequence === 0 && verdict.written === true) {
       await this.#awaitMount(tenure, writer);
-      throw ENDED;
+      return null;
     }
     this.#hasSaidEmpty = false;
     return { writer, reports: verdict.reports, catalog, opened };
@@ -138,9 +144,7 @@ export class Archiver {
     const trouble = `${target.address} is empty, but has held an archive of this cluster. The archiver waits for its mount. Only if that archive is lost for good, let a new one begin with kvorum archive forget`;
     if (!this.#hasSaidEmpty) onNotice(trouble);
     this.#hasSaidEmpty = true;
-    await tenure.persist('the report to the cluster', () =>
-      this.#report({ writer, reports: 0, trouble, isLast: true }),
-    );
+    await tenure.retry('the report to the cluster', () => this.#report({ writer, reports: 0, trouble, isLast: true }));
     await tenure.sleep(this.#tuning.reportMs);
   }
 
@@ -172,7 +176,7 @@ export class Archiver {
     const summary = { ...(opened.contents?.summary ?? begun), reports, keepMs };
     let claimedMs = clock.monotonicMs();
     const isClaimed = (): boolean => clock.monotonicMs() - claimedMs < CLAIM_MS;
-    const writer = new ArchiveWriter({ target, tenure, writer: id, keepMs, isClaimed, tuning }, opened, summary);
+    const writer = new ArchiveWriter({ target, tenure, writer: id, isClaimed, tuning }, opened, summary);
     const chains = new Chains({ source, tenure, writer, tuning });
     const follower = new CatalogFollower({
       source,
@@ -195,14 +199,16 @@ export class Archiver {
       });
       if (verdict.kind !== 'granted') return tenure.end(); // The next claim tells a successor from a clone.
       claimedMs = askedMs;
-      writer.summary = { ...writer.summary, reports: verdict.reports };
+      writer.updateSummary({ reports: verdict.reports });
     };
     const keepReporting = async (): Promise<void> => {
       for (await tenure.sleep(tuning.reportMs); !tenure.hasEnded; await tenure.sleep(tuning.reportMs))
-        await tenure.persist('the report to the cluster', () => report(false));
+        await tenure.retry('the report to the cluster', () => report(false));
     };
-    for (const task of [keepReporting(), follower.run(target.address), writer.expire(), writer.audit()])
-      tenure.spawn(task);
+    tenure.spawn(keepReporting());
+    tenure.spawn(follower.run(target.address));
+    tenure.spawn(keepExpiring({ target, tenure, writer, keepMs, isClaimed }));
+    tenure.spawn(keepAuditing({ target, tenure, writer, auditMs: tuning.auditMs }));
     await writer.run();
     if (tenure.failure !== null) throw tenure.failure as Error;
     if (!this.#isStopped) return;

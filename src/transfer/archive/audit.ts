@@ -2,9 +2,11 @@
 import { objectsOf } from './blobs.js';
 import { blobOf, type ArchiveRecord, type Contents } from './contents.js';
 import { newestRecords } from './coverage.js';
-import { BLOBS, originOf, SEGMENTS } from './objects.js';
+import { BLOBS, originOf, SEGMENTS } from './names.js';
 import { segmentsBetween } from './segments.js';
 import type { ArchiveTarget } from './target.js';
+import type { Tenure } from './tenure.js';
+import type { ArchiveWriter } from './writer.js';
 
 /** A bucket lists 1,000 objects per request, so an audit of the log costs about two requests per interval. */
 const LISTED_PER_INTERVAL = 2000;
@@ -31,14 +33,14 @@ export async function namesIn(target: ArchiveTarget, folder: string): Promise<Re
  * returns with an older and longer archive.
  */
 export function isOvertaken({ segments }: Contents, names: Iterable<string>): boolean {
-  const [writer, , last = 0] = segments.at(-1) ?? [];
+  const { last = 0, writer } = segments.at(-1) ?? {};
   return [...names]
     .map(originOf)
     .some((origin) => origin !== null && origin.sequence >= last && origin.writer !== writer);
 }
 
 /** Compares the target's listing with the stored contents: the blobs each time, and a long log less often. */
-export class Audit {
+class Audit {
   readonly #target: ArchiveTarget;
   /** The audits until the next one that lists the log. */
   #skips = 0;
@@ -68,5 +70,31 @@ export class Audit {
     if (example === undefined) return null;
     const records = newest.filter((record) => missingParts(record).length > 0 || lacksEntries(record));
     return { example, records, lastSequence: sequences.at(-1) ?? 0, isOvertaken: isOvertaken(contents, listed) };
+  }
+}
+
+export interface AuditOptions {
+  readonly target: ArchiveTarget;
+  readonly tenure: Tenure;
+  readonly writer: ArchiveWriter;
+  readonly auditMs: number;
+}
+
+/** Looks for lost objects, until the tenure ends. */
+export async function keepAuditing({ auditMs, target, tenure, writer }: AuditOptions): Promise<void> {
+  const { onNotice } = tenure.options;
+  const audit = new Audit(target);
+  for (; !tenure.hasEnded; await tenure.sleep(auditMs)) {
+    const { stored } = writer;
+    const losses = stored && (await tenure.retry('listing the archive', () => audit.losses(stored)));
+    if (losses === null) continue;
+    if (losses.isOvertaken) {
+      onNotice(`${target.address} now holds another archive, as when a mount returns, and is opened again`);
+      return tenure.end();
+    }
+    if (!writer.markLost(losses.records, losses.lastSequence)) continue;
+    onNotice(
+      `${target.address} has lost objects, such as ${losses.example}, so the present state is stored again. kvorum archive verify lists the times that are left`,
+    );
   }
 }

@@ -63,7 +63,7 @@ export class CatalogFollower {
   async run(address: string): Promise<void> {
     const { catalogPollMs, source, tenure, writer } = this.#options;
     for (; !tenure.hasEnded; await tenure.sleep(catalogPollMs)) {
-      const catalog = await tenure.persist('reading the catalog', () => completeCatalog(source, writer.summary));
+      const catalog = await tenure.retry('reading the catalog', () => completeCatalog(source, writer.summary));
       checkCluster(address, writer.summary, catalog);
       if (catalog.completeMs > writer.summary.catalogMs) await this.#record(catalog);
       else this.#follow(catalog, writer.summary.catalogMs); // The chains go on while a clock is behind.
@@ -94,17 +94,17 @@ export class CatalogFollower {
     if (this.#libraries?.revision !== revision)
       this.#libraries = {
         revision,
-        functions: await tenure.persist('reading the libraries', () => source.libraries()),
+        functions: await tenure.retry('reading the libraries', () => source.libraries()),
       };
     const document: CatalogDocument = { settings, functions: this.#libraries.functions };
     const json = Buffer.from(JSON.stringify(document));
     const sha256 = createHash('sha256').update(json).digest('hex');
     const last = recordsOf(writer, 'catalog').at(-1);
-    if (last?.sha256 !== sha256 || writer.lost.has(last.id))
+    if (last?.sha256 !== sha256 || writer.isLost(last.id))
       await writer.addBlob([json], (blob) =>
         writer.put({ kind: 'catalog', id: writer.newId(), atMs: nowMs, sha256, blob }, nowMs),
       );
-    writer.summary = { ...writer.summary, historyId: writer.summary.historyId ?? historyId, catalogMs: nowMs };
+    writer.updateSummary({ historyId: writer.summary.historyId ?? historyId, catalogMs: nowMs });
   }
 
   async #recordLifetimes({ drops, settings }: Pick<Catalog, 'drops' | 'settings'>, nowMs: number): Promise<void> {
@@ -129,7 +129,7 @@ export class CatalogFollower {
     if (dropped.length >= DROPS_MAX) for (const [name] of added) unseen.add(name);
     if (ended.length + unseen.size > 0) {
       // The catalog may show a drop that is later than its own time, but not later than that of the next one.
-      const next = await tenure.persist('reading the catalog', () => completeCatalog(source));
+      const next = await tenure.retry('reading the catalog', () => completeCatalog(source));
       const toMs = Math.max(Math.ceil(next.completeMs), nowMs);
       for (const lifetime of ended) writer.put({ ...lifetime, toMs, seenMs: catalogMs }, toMs + 1);
       // An unseen keyspace has no chains, so its lifetime is a gap.
@@ -142,14 +142,14 @@ export class CatalogFollower {
       const known = { keyspace, lineage: saved.lineage ?? null, hasLeader: hasLeader(saved) };
       writer.put({ kind: 'lifetime', id: writer.newId(), ...known, fromMs: catalogMs, toMs: null }, nowMs);
     }
-    writer.summary = { ...writer.summary, dropRevision: Math.max(dropRevision, drops.at(-1)?.revision ?? 0) };
+    writer.updateSummary({ dropRevision: Math.max(dropRevision, drops.at(-1)?.revision ?? 0) });
   }
 
   /** The time of the lifetime's last copy; its start if it has none, or that copy is lost. */
   #copiedMs({ fromMs, keyspace }: Lifetime): number {
     const { writer } = this.#options;
     const last = recordsOf(writer, 'copy').findLast((copy) => copy.keyspace === keyspace);
-    if (last !== undefined && writer.lost.has(last.id)) return fromMs;
+    if (last !== undefined && writer.isLost(last.id)) return fromMs;
     return Math.max(last?.atMs ?? 0, fromMs);
   }
 
@@ -160,7 +160,7 @@ export class CatalogFollower {
     if (this.#copying.has(id) || (copiedMs > fromMs && nowMs - copiedMs < copyEveryMs)) return;
     this.#copying.add(id);
     const isLiving = (): boolean => recordsOf(writer, 'lifetime').some((each) => each.id === id && each.toMs === null);
-    const copied = tenure.persist(`the copy of ${keyspace}`, () => this.#copy(keyspace), isLiving);
+    const copied = tenure.retryWhile(`the copy of ${keyspace}`, () => this.#copy(keyspace), isLiving);
     tenure.spawn(copied.finally(() => this.#copying.delete(id)));
   }
 

@@ -1,10 +1,9 @@
 import { Semaphore } from '../../base/semaphore.js';
 import { isUsable, recordsOf, type Chain } from './contents.js';
 import { DeletionList } from './deletions.js';
-import { encodeBatches } from './segments.js';
 import type { ArchiveSource, Break, LogPage, PartitionSnapshot } from './source.js';
 import { beginning, finalized, isParentOf, type Followed, type Place } from './succession.js';
-import { ENDED, type Tenure } from './tenure.js';
+import type { Tenure } from './tenure.js';
 import { timePage } from './timeline.js';
 import type { ArchiveWriter } from './writer.js';
 
@@ -84,7 +83,7 @@ export class Chains {
       this.#beginning.add(key);
       const { tenure } = this.#options;
       const begin = (): Promise<void> => this.#snapshots.run(() => this.#begin(place));
-      const begun = tenure.persist(`the snapshot of ${nameOf(place)}`, begin, () => this.#wanted.has(key));
+      const begun = tenure.retryWhile(`the snapshot of ${nameOf(place)}`, begin, () => this.#wanted.has(key));
       tenure.spawn(begun.finally(() => this.#beginning.delete(key)));
     }
   }
@@ -109,7 +108,7 @@ export class Chains {
 
   #needsChain(key: string, nowMs: number): boolean {
     const chain = this.#chain(this.#newest.get(key));
-    if (chain?.end !== null || this.#options.writer.lost.has(chain.id)) return true;
+    if (chain?.end !== null || this.#options.writer.isLost(chain.id)) return true;
     const { chainBytes, chainMs } = this.#options.tuning;
     const isLong = chain.logBytes >= Math.max(chainBytes, 4 * (chain.snapshot?.bytes ?? 0));
     return isUsable(chain) && (isLong || nowMs - chain.fromMs >= chainMs);
@@ -131,7 +130,7 @@ export class Chains {
   /** The log is read while the snapshot is stored, since the replica would compact it meanwhile. */
   async #begin(wanted: Followed & Place): Promise<void> {
     const { source, tenure, writer } = this.#options;
-    if (tenure.hasEnded) throw ENDED;
+    if (tenure.hasEnded) return;
     const key = keyOf(wanted);
     const earlier = this.#chainsOf(wanted);
     const parents = earlier.filter(({ place }) => isParentOf(place, wanted)).map(({ id }) => id);
@@ -141,10 +140,10 @@ export class Chains {
     const id = writer.newId();
     try {
       // The keyspace was split since the catalog was read.
-      if (keyOf(place) !== key) throw ENDED;
+      if (keyOf(place) !== key) return;
       const times = { fromMs: 0, toMs: 0, lastMs: 0 };
       const log = { firstSequence: writer.sequence, lastSequence: writer.sequence, logBytes: 0 };
-      writer.advance({
+      writer.putLater({
         kind: 'chain',
         id,
         place,
@@ -241,7 +240,7 @@ export class Chains {
           writer.isBacklogged || tenure.hasEnded ? null : await source.readLog(name, cursor),
         );
       const passedMs = this.#passedMs(chain);
-      const page = await tenure.persist(`reading the log of ${name}`, read, isWanted).catch(() => null);
+      const page = await tenure.retryWhile(`reading the log of ${name}`, read, isWanted);
       if (typeof page === 'string') return this.#break(id, name, page);
       if (page !== null) this.#add(id, page, passedMs);
       pauseMs = page?.batches.length === 0 ? Math.min(2 * pauseMs + tuning.pollMs, this.#idlePauseMs) : tuning.pollMs;
@@ -267,15 +266,8 @@ export class Chains {
     const { cursor, revision } = page;
     const { batches, deletions, times } = timePage(chain, page, passedMs);
     for (const deletion of deletions) this.#deletions.add(chain.place, deletion);
-    let { logBytes, lastSequence } = chain;
-    if (cursor.index > chain.cursor.index) {
-      const encoded = encodeBatches(batches);
-      writer.append({ chain: id, after: chain.cursor.index, last: cursor.index, batches: encoded });
-      logBytes += encoded.length;
-      lastSequence = writer.sequence;
-    }
-    const next = { ...chain, ...times, cursor, revision, logBytes, lastSequence };
+    const next = { ...writer.extend(id, cursor, batches), ...times, revision };
     if (batches.length > 0 || chain.fromMs === 0) writer.put(next, Math.max(times.lastMs, times.fromMs));
-    else writer.advance(next);
+    else writer.putLater(next);
   }
 }

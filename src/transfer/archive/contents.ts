@@ -91,7 +91,11 @@ export interface Deletion {
 export type ArchiveRecord = Lifetime | Chain | Copy | CatalogVersion | Deletion;
 
 /** Consecutive segments of one writer. */
-export type SegmentRange = readonly [writer: string, first: number, last: number];
+export interface SegmentRange {
+  readonly writer: string;
+  readonly first: number;
+  readonly last: number;
+}
 
 export interface Summary {
   readonly cluster: string;
@@ -137,7 +141,8 @@ export function withSegment(
   writer: string,
   sequence: number,
 ): readonly SegmentRange[] {
-  const [lastWriter, first = sequence, last] = ranges.at(-1) ?? [];
-  const continues = lastWriter === writer && last === sequence - 1;
-  return continues ? [...ranges.slice(0, -1), [writer, first, sequence]] : [...ranges, [writer, sequence, sequence]];
+  const newest = ranges.at(-1);
+  if (newest?.writer === writer && newest.last === sequence - 1)
+    return [...ranges.slice(0, -1), { ...newest, last: sequence }];
+  return [...ranges, { writer, first: sequence, last: sequence }];
 }

@@ -73,9 +73,7 @@ export class DeletionList {
         stamps: new Map(),
       };
       if (this.#recent.push(command) > RECENT_MAX) this.#recent.shift();
-      // The oldest record stays in the segments until the next full one.
-      for (const { id } of recordsOf(this.#writer, 'deletion').slice(0, 1 - LISTED_MAX))
-        this.#writer.records.delete(id);
+      for (const { id } of recordsOf(this.#writer, 'deletion').slice(0, 1 - LISTED_MAX)) this.#writer.withdraw(id);
     }
     const { beforeMs, keyspaces } = command.record;
     command.stamps.set(name, stampMs);

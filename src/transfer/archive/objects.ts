@@ -1,4 +1,4 @@
-/** The names of an archive's objects, and the envelope that each of them has (FORMAT.md). */
+/** The envelope of an archive's objects (FORMAT.md). */
 import { Buffer } from 'node:buffer';
 import { crc32 } from 'node:zlib';
 import { KvorumError } from '../../base/errors/error.js';
@@ -11,37 +11,6 @@ const MAGIC = Buffer.from(`KVORUM-ARCHIVE ${VERSION}\n`, 'latin1');
 const HEADER_BYTES = MAGIC.length + 5;
 /** Above any object that an archiver writes, and a bound on what a wrong length can allocate. */
 const CONTENT_BYTES_MAX = 1024 * 1024 * 1024;
-const SEQUENCE_DIGITS = 12;
-
-export const SEGMENTS = 'log/';
-export const BLOBS = 'data/';
-const OWN_NAME = /^(?:log\/(\d{12})-([0-9a-z]{1,32})|data\/(\d{12})-([0-9a-z]{1,32})-\d+\.\d+)$/;
-
-/** The segment that an object is, or that was due when its blob was begun, and the archiver that has written it. */
-export interface Origin {
-  readonly sequence: number;
-  readonly writer: string;
-}
-
-function stemOf({ sequence, writer }: Origin): string {
-  return `${String(sequence).padStart(SEQUENCE_DIGITS, '0')}-${writer}`;
-}
-
-export function segmentName(origin: Origin): string {
-  return SEGMENTS + stemOf(origin);
-}
-
-/** `number` counts the blobs of one writer. */
-export function blobName(origin: Origin, number: number): string {
-  return `${BLOBS}${stemOf(origin)}-${number}`;
-}
-
-/** Parses the name of an object; null if no archiver has written it. */
-export function originOf(name: string): Origin | null {
-  const [, ofSegment, bySegment, ofBlob, byBlob] = OWN_NAME.exec(name) ?? [];
-  const writer = bySegment ?? byBlob;
-  return writer === undefined ? null : { sequence: Number(ofSegment ?? ofBlob), writer };
-}
 
 /** The checksum begins with the name, so that an object in the place of another one counts as damaged. */
 export function sealObject(name: string, parts: readonly Uint8Array[]): Buffer {

@@ -1,7 +1,7 @@
 /** Decides what an archive no longer needs. */
 import { blobOf, isUsable, recordsOf, type ArchiveRecord, type Chain, type Contents } from './contents.js';
 import { planAt, restorableSpans } from './coverage.js';
-import { BLOBS, originOf, SEGMENTS } from './objects.js';
+import { BLOBS, originOf, SEGMENTS } from './names.js';
 import type { Blob } from './blobs.js';
 import type { ArchiveTarget } from './target.js';
 

@@ -5,7 +5,8 @@ import { ByteReader } from '../../kv/byte-reader.js';
 import { ByteWriter } from '../../kv/byte-writer.js';
 import { lengthOf } from './blobs.js';
 import { withSegment, type ArchiveRecord, type Contents, type SegmentRange, type Summary } from './contents.js';
-import { originOf, readObject, sealObject, segmentName, SEGMENTS, type Origin } from './objects.js';
+import { originOf, segmentName, SEGMENTS, type Origin } from './names.js';
+import { readObject, sealObject } from './objects.js';
 import type { LoggedBatch } from './source.js';
 import type { ArchiveTarget } from './target.js';
 
@@ -15,7 +16,7 @@ export interface SegmentHead {
   readonly summary: Summary;
   /** The new and changed records. A **full** segment has all records instead, and `segments` lists those before it. */
   readonly records: readonly ArchiveRecord[];
-  readonly segments?: readonly SegmentRange[];
+  readonly segments?: readonly SegmentRange[] | undefined;
 }
 
 /** The batches among a chain's entries after the index `after`, up to `last`. */
@@ -30,7 +31,11 @@ export interface Segment extends SegmentHead {
   readonly blocks: readonly Block[];
 }
 
-type StoredHead = SegmentHead & { readonly blocks: readonly (readonly [string, number, number, bytes: number])[] };
+/** A head as its JSON has it, with ranges and blocks as arrays. */
+interface StoredHead extends Omit<SegmentHead, 'segments'> {
+  readonly segments?: readonly (readonly [writer: string, first: number, last: number])[] | undefined;
+  readonly blocks: readonly (readonly [chain: string, after: number, last: number, bytes: number])[];
+}
 
 /** Encodes batches, whose times do not fall. */
 export function encodeBatches(batches: readonly LoggedBatch[]): Uint8Array {
@@ -56,6 +61,7 @@ export function* batchesOf({ batches }: Block): Generator<LoggedBatch, void, und
 export function sealSegment(name: string, { blocks, ...head }: Segment): Buffer {
   const stored: StoredHead = {
     ...head,
+    segments: head.segments?.map(({ first, last, writer }) => [writer, first, last]),
     blocks: blocks.map(({ after, batches, chain, last }) => [chain, after, last, batches.length]),
   };
   const json = Buffer.from(JSON.stringify(stored));
@@ -73,7 +79,7 @@ export async function readSegment(target: ArchiveTarget, name: string): Promise<
     last,
     batches: content.subarray(at, (at += bytes)),
   }));
-  return { ...head, blocks };
+  return { ...head, segments: head.segments?.map(([writer, first, last]) => ({ writer, first, last })), blocks };
 }
 
 export function isDamage(error: unknown): error is KvorumError {
@@ -86,9 +92,9 @@ export function* segmentsBetween(
   first: number,
   last: number,
 ): Generator<string, void, undefined> {
-  for (const [writer, from, to] of segments)
-    for (let sequence = Math.max(from, first); sequence <= Math.min(to, last); sequence++)
-      yield segmentName({ sequence, writer });
+  for (const range of segments)
+    for (let sequence = Math.max(range.first, first); sequence <= Math.min(range.last, last); sequence++)
+      yield segmentName({ sequence, writer: range.writer });
 }
 
 export interface OpenedArchive {

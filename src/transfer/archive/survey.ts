@@ -3,7 +3,8 @@ import type { KvorumError } from '../../base/errors/error.js';
 import { namesIn } from './audit.js';
 import { objectsOf, readAhead, type Blob } from './blobs.js';
 import { blobOf, recordsOf, type Chain, type Contents } from './contents.js';
-import { damagedObject, originOf, readObject, segmentName, SEGMENTS } from './objects.js';
+import { originOf, segmentName, SEGMENTS } from './names.js';
+import { damagedObject, readObject } from './objects.js';
 import { isDamage, readSegment, segmentsBetween } from './segments.js';
 import type { ArchiveTarget } from './target.js';
 
@@ -74,7 +75,7 @@ export async function surveyRest(target: ArchiveTarget, survey: Survey, onProgre
     if (!isDamage(error)) throw error;
     damage.set(error.message, error);
   };
-  const endSequence = survey.contents.segments.at(-1)?.[2] ?? 0;
+  const endSequence = survey.contents.segments.at(-1)?.last ?? 0;
   const sequenceOf = (name: string): number => originOf(name)?.sequence ?? 0;
   const names = [...(await namesIn(target, SEGMENTS))].filter((name) => sequenceOf(name) > endSequence).sort();
   const named = new Set(names.map(sequenceOf));

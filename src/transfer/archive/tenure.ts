@@ -1,5 +1,7 @@
+import { InvariantViolation } from '../../base/assert.js';
 import { toKvorumError } from '../../base/errors/error.js';
 import type { Clock } from '../../base/clock.js';
+import { isError } from '../../base/errors/is-error.js';
 import type { Scheduler } from '../../base/scheduler.js';
 
 /** The pauses between the attempts at one step. */
@@ -14,8 +16,11 @@ export interface TenureOptions {
   readonly onNotice: (text: string) => void;
 }
 
-/** Thrown by the waits of a tenure that has ended. */
+/** Unwinds the tasks of a tenure that has ended. */
 export const ENDED = new Error('the archiver has stopped writing');
+
+/** The errors of a defect in this program, which another attempt would only repeat. */
+const DEFECTS = [InvariantViolation, ReferenceError, TypeError];
 
 /** The time in which one archiver holds the claim to an archive. It runs the archiver's tasks, and keeps their errors. */
 export class Tenure {
@@ -50,20 +55,22 @@ export class Tenure {
     });
   }
 
-  /** Repeats `step` until it succeeds. Rejects with ENDED once the tenure has ended, or `isWanted` is false. */
-  async persist<T>(what: string, step: () => Promise<T>, isWanted = (): boolean => true): Promise<T> {
+  /** Repeats `step` until it succeeds. Rejects with ENDED once the tenure has ended, and at once with the error of a defect. */
+  retry<T>(what: string, step: () => Promise<T>): Promise<T> {
+    return this.retryWhile(what, step, () => true) as Promise<T>;
+  }
+
+  /** Like `retry`, but resolves to null once `isWanted` is false. */
+  async retryWhile<T>(what: string, step: () => Promise<T>, isWanted: () => boolean): Promise<T | null> {
     try {
-      for (
-        let pauseMs: number = RETRY_MS.first;
-        !this.hasEnded && isWanted();
-        pauseMs = Math.min(2 * pauseMs, RETRY_MS.last)
-      ) {
+      for (let pauseMs: number = RETRY_MS.first; !this.hasEnded; pauseMs = Math.min(2 * pauseMs, RETRY_MS.last)) {
+        if (!isWanted()) return null;
         try {
           const result = await step();
           if (typeof this.#troubles.get(what)?.text === 'string') this.options.onNotice(`${what} works again`);
           return result;
         } catch (error) {
-          if (error === ENDED) break;
+          if (error === ENDED || DEFECTS.some((kind) => isError(error, kind))) throw error;
           this.#onFailed(what, error);
         }
         await this.sleep(pauseMs);

@@ -1,10 +1,20 @@
-import { Audit, isOvertaken, namesIn } from './audit.js';
-import { readBlob, writeBlob, type Blob } from './blobs.js';
-import { blobOf, recordsOf, withSegment, type ArchiveRecord, type Contents, type Summary } from './contents.js';
+import { assert } from '../../base/assert.js';
+import { writeBlob, type Blob } from './blobs.js';
+import {
+  blobOf,
+  recordsOf,
+  withSegment,
+  type ArchiveRecord,
+  type Chain,
+  type Contents,
+  type Deletion,
+  type Summary,
+} from './contents.js';
 import { newestRecords, restorableSpans } from './coverage.js';
-import { blobName, segmentName, SEGMENTS } from './objects.js';
-import { expiryOf, firstNeeded, sweep } from './retention.js';
-import { isDamage, sealSegment, type Block, type OpenedArchive } from './segments.js';
+import { blobName, segmentName } from './names.js';
+import { firstNeeded, type Expiry } from './retention.js';
+import { encodeBatches, sealSegment, type Block, type OpenedArchive } from './segments.js';
+import type { Cursor, LoggedBatch } from './source.js';
 import type { ArchiveTarget } from './target.js';
 import type { Tenure } from './tenure.js';
 
@@ -18,8 +28,6 @@ export interface WriterTuning {
   readonly backlogBytes: number;
   /** Every this many segments one is full. A reader of the contents downloads the segments since then. */
   readonly fullEvery: number;
-  /** The time between two checks that the target still has the objects of the newest state. */
-  readonly auditMs: number;
 }
 
 export interface WriterOptions {
@@ -27,7 +35,6 @@ export interface WriterOptions {
   readonly tenure: Tenure;
   /** The random id of this tenure, in the names of its objects. */
   readonly writer: string;
-  readonly keepMs: number;
   /** False while the claim may have run out, so that a standby may have taken over. */
   readonly isClaimed: () => boolean;
   readonly tuning: WriterTuning;
@@ -35,27 +42,21 @@ export interface WriterOptions {
 
 /** How often the writer checks whether a segment is due. */
 const CHECK_MS = 50;
-/** The longest time between two looks for expired records. Each deletion lists the whole archive. */
-const EXPIRE_MS_MAX = 600_000;
 
 /**
  * Collects changed records and entries, and stores them as segments, one at a time and in order.
  *
- * Invariant: a segment has the entries of a chain exactly up to the cursor in its record. Callers change both in one step.
+ * Invariant: a segment has the entries of a chain exactly up to the cursor in its record. Only `extend` changes either.
  */
 export class ArchiveWriter {
-  summary: Summary;
-  /** The records, with the changes that are not stored yet. */
-  readonly records: Map<string, ArchiveRecord>;
-  /** The contents of the target; null before its first segment. */
-  stored: Contents | null;
-  /** The last time that `stored` can restore. */
-  restorableToMs: number | null;
-  /** The number of the segment that will hold the next changes. */
-  sequence: number;
-  /** The ids of the records that lack an object. Each stays for the times that it still restores, and gets a successor. */
-  readonly lost = new Set<string>();
   readonly #options: WriterOptions;
+  #summary: Summary;
+  readonly #records: Map<string, ArchiveRecord>;
+  #stored: Contents | null;
+  #restorableToMs: number | null;
+  #sequence: number;
+  /** The ids of the records that lack an object. Each stays for the times that it still restores, and gets a successor. */
+  readonly #lost = new Set<string>();
   readonly #changed = new Set<string>();
   #blocks: Block[] = [];
   #blockBytes = 0;
@@ -72,11 +73,39 @@ export class ArchiveWriter {
 
   constructor(options: WriterOptions, { contents, lastSequence }: OpenedArchive, summary: Summary) {
     this.#options = options;
-    this.summary = summary;
-    this.records = new Map(contents?.records);
-    this.stored = contents;
-    this.restorableToMs = contents && (restorableSpans(contents).at(-1)?.[1] ?? null);
-    this.sequence = lastSequence + 1;
+    this.#summary = summary;
+    this.#records = new Map(contents?.records);
+    this.#stored = contents;
+    this.#restorableToMs = contents && (restorableSpans(contents).at(-1)?.[1] ?? null);
+    this.#sequence = lastSequence + 1;
+  }
+
+  get summary(): Summary {
+    return this.#summary;
+  }
+
+  /** The records, with the changes that are not stored yet. */
+  get records(): ReadonlyMap<string, ArchiveRecord> {
+    return this.#records;
+  }
+
+  /** The contents of the target; null before its first segment. */
+  get stored(): Contents | null {
+    return this.#stored;
+  }
+
+  /** The last time that `stored` can restore. */
+  get restorableToMs(): number | null {
+    return this.#restorableToMs;
+  }
+
+  /** The number of the segment that will hold the next changes. */
+  get sequence(): number {
+    return this.#sequence;
+  }
+
+  isLost(id: string): boolean {
+    return this.#lost.has(id);
   }
 
   /** True while the target is so far behind that no further entries should be read. */
@@ -90,30 +119,59 @@ export class ArchiveWriter {
 
   /** Stores a record soon. `changedMs` is the time of the change in the cluster that it records. */
   put(record: ArchiveRecord, changedMs: number): void {
-    this.advance(record);
+    this.putLater(record);
     this.#isUrgent = true;
     this.#changedMs = Math.max(this.#changedMs, changedMs);
   }
 
   /** Stores a record with the next segment, and does not hasten that. */
-  advance(record: ArchiveRecord): void {
-    this.records.set(record.id, record);
-    this.#changed.add(record.id);
+  putLater(record: ArchiveRecord): void {
+    const known = this.#records.get(record.id);
+    if (record.kind === 'chain' && known?.kind === 'chain')
+      assert(record.cursor === known.cursor, 'the cursor of a chain moves only with its entries');
+    this.#set(record);
   }
 
-  append(block: Block): void {
-    this.#blocks.push(block);
-    this.#blockBytes += block.batches.length;
+  /** Adds the batches among a chain's entries up to `cursor`, and moves the chain's cursor there. Returns the new record. */
+  extend(id: string, cursor: Cursor, batches: readonly LoggedBatch[]): Chain {
+    const chain = this.#records.get(id);
+    assert(chain?.kind === 'chain' && chain.end === null, 'only an open chain gets entries');
+    const after = chain.cursor.index;
+    assert(cursor.index >= after, 'the cursor of a chain never moves back');
+    if (cursor.index === after) {
+      assert(batches.length === 0, 'batches move the cursor');
+      return this.#set({ ...chain, cursor });
+    }
+    const encoded = encodeBatches(batches);
+    this.#blocks.push({ chain: id, after, last: cursor.index, batches: encoded });
+    this.#blockBytes += encoded.length;
+    return this.#set({ ...chain, cursor, logBytes: chain.logBytes + encoded.length, lastSequence: this.#sequence });
+  }
+
+  #set<Kind extends ArchiveRecord>(record: Kind): Kind {
+    this.#records.set(record.id, record);
+    this.#changed.add(record.id);
+    return record;
+  }
+
+  /** Forgets a deletion, which readers still see until the next full segment. */
+  withdraw(id: Deletion['id']): void {
+    this.#records.delete(id);
+  }
+
+  /** Changes the summary, which every segment holds. */
+  updateSummary(changes: Partial<Summary>): void {
+    this.#summary = { ...this.#summary, ...changes };
   }
 
   /** Stores a blob, and passes it to `record`, which puts its record. Rejects if `chunks` throws, or the tenure ends. */
   async addBlob(chunks: AsyncIterable<Uint8Array> | Iterable<Uint8Array>, record: (blob: Blob) => void): Promise<void> {
     const { target, tenure, tuning, writer } = this.#options;
-    const name = blobName({ sequence: this.sequence, writer }, ++this.#count);
+    const name = blobName({ sequence: this.#sequence, writer }, ++this.#count);
     this.#newBlobs.add(name);
     try {
       const put = (part: string, object: Uint8Array): Promise<void> =>
-        tenure.persist(`writing ${name}`, () => target.put(part, object));
+        tenure.retry(`writing ${name}`, () => target.put(part, object));
       record(await writeBlob(name, chunks, tuning.objectBytes, put));
     } finally {
       this.#newBlobs.delete(name);
@@ -125,14 +183,14 @@ export class ArchiveWriter {
     const { isClaimed, target, tenure, tuning } = this.#options;
     const { clock } = tenure.options;
     for (let lastMs = clock.monotonicMs(); !tenure.hasEnded;) {
-      const isBusy = this.#isUrgent || (this.restorableToMs ?? 0) < this.#changedMs;
+      const isBusy = this.#isUrgent || (this.#restorableToMs ?? 0) < this.#changedMs;
       const isDue = clock.monotonicMs() - lastMs >= (isBusy ? tuning.busyMs : tuning.idleMs);
       // Readers follow the highest sequence, so a deposed writer must not race its successor. Entries are always stored,
       // since the cluster may be lost.
       const mayWrite = isClaimed() || this.#blocks.length > 0;
       if (mayWrite && (isDue || this.#blockBytes >= tuning.objectBytes)) {
         lastMs = clock.monotonicMs();
-        await this.#writeSegment((name, object) => tenure.persist('writing the log', () => target.put(name, object)));
+        await this.#writeSegment((name, object) => tenure.retry('writing the log', () => target.put(name, object)));
       } else await tenure.sleep(Math.min(CHECK_MS, tuning.busyMs));
     }
   }
@@ -144,24 +202,26 @@ export class ArchiveWriter {
 
   async #writeSegment(put: (name: string, object: Uint8Array) => Promise<void>): Promise<void> {
     const { tuning, writer } = this.#options;
-    const sequence = this.sequence++;
+    const sequence = this.#sequence++;
     const last = this.#full;
     const isFull = last === null || sequence - last.sequence >= tuning.fullEvery || last.bytes >= tuning.backlogBytes;
-    const before = this.stored?.segments ?? [];
+    const before = this.#stored?.segments ?? [];
     // The previous full segment stays, for a reader that finds this one damaged.
     const first = isFull ? Math.min(firstNeeded(recordsOf(this, 'chain')), this.#previousFull) : 0;
-    const segments = before.flatMap(([by, from, to]) => (to < first ? [] : [[by, Math.max(from, first), to] as const]));
+    const segments = before
+      .filter((range) => range.last >= first)
+      .map((range) => ({ ...range, first: Math.max(range.first, first) }));
     const contents = {
-      summary: this.summary,
-      records: new Map(this.records),
+      summary: this.#summary,
+      records: new Map(this.#records),
       segments: withSegment(segments, writer, sequence),
     };
-    const [previousWriter, , previous] = before.at(-1) ?? [];
+    const previous = before.at(-1);
     const name = segmentName({ sequence, writer });
     const object = sealSegment(name, {
-      previous: previousWriter === undefined ? null : segmentName({ sequence: previous ?? 0, writer: previousWriter }),
-      summary: this.summary,
-      records: [...this.records.values()].filter(({ id }) => isFull || this.#changed.has(id)),
+      previous: previous === undefined ? null : segmentName({ sequence: previous.last, writer: previous.writer }),
+      summary: this.#summary,
+      records: [...this.#records.values()].filter(({ id }) => isFull || this.#changed.has(id)),
       ...(isFull && { segments }),
       blocks: this.#blocks,
     });
@@ -170,77 +230,47 @@ export class ArchiveWriter {
     if (isFull) [this.#full, this.#previousFull] = [{ sequence, bytes: 0 }, sequence];
     else last.bytes += object.length;
     await put(name, object);
-    this.stored = contents;
-    this.restorableToMs = restorableSpans(contents).at(-1)?.[1] ?? null;
+    this.#stored = contents;
+    this.#restorableToMs = restorableSpans(contents).at(-1)?.[1] ?? null;
   }
 
   /** False while the newest stored state needs an object that the target has lost. */
   get isWhole(): boolean {
     return (
-      this.lost.size === 0 || this.stored === null || !newestRecords(this.stored).some(({ id }) => this.lost.has(id))
+      this.#lost.size === 0 ||
+      this.#stored === null ||
+      !newestRecords(this.#stored).some(({ id }) => this.#lost.has(id))
     );
   }
 
-  /** Looks for lost objects, until the tenure ends. */
-  async audit(): Promise<void> {
-    const { target, tenure, tuning } = this.#options;
-    const audit = new Audit(target);
-    for (; !tenure.hasEnded; await tenure.sleep(tuning.auditMs)) {
-      const { stored } = this;
-      const losses = stored && (await tenure.persist('listing the archive', () => audit.losses(stored)));
-      if (losses === null) continue;
-      if (losses.isOvertaken) {
-        tenure.options.onNotice(
-          `${target.address} now holds another archive, as when a mount returns, and is opened again`,
-        );
-        return tenure.end();
-      }
-      const records = losses.records.filter(({ id }) => !this.lost.has(id));
-      // Readers go back to the last full segment, and need every segment on the way.
-      const hidesContents = losses.lastSequence >= (this.#full?.sequence ?? Infinity);
-      if (records.length === 0 && !hidesContents) continue;
-      tenure.options.onNotice(
-        `${target.address} has lost objects, such as ${losses.example}, so the present state is stored again. kvorum archive verify lists the times that are left`,
-      );
-      for (const { id } of records) this.lost.add(id);
-      this.#full = null;
-      this.#isUrgent = true;
-    }
+  /**
+   * Notes that the target has lost objects of `records`, and segments up to `lastSequence`, and makes the next segment full.
+   * Returns false if the archive has made up for those losses already.
+   */
+  markLost(records: readonly ArchiveRecord[], lastSequence: number): boolean {
+    // Readers go back to the last full segment, and need every segment on the way.
+    const hidesContents = lastSequence >= (this.#full?.sequence ?? Infinity);
+    if (!hidesContents && records.every(({ id }) => this.isLost(id))) return false;
+    for (const { id } of records) this.#lost.add(id);
+    this.#hastenFullSegment();
+    return true;
   }
 
-  /** Deletes what has expired, until the tenure ends. */
-  async expire(): Promise<void> {
-    const { isClaimed, keepMs, target, tenure } = this.#options;
-    for (let swept = 0; !tenure.hasEnded; await tenure.sleep(Math.min(keepMs / 4, EXPIRE_MS_MAX))) {
-      await tenure.persist('expiring old data', () => this.#dropExpired());
-      const { stored } = this;
-      const first = stored?.segments[0]?.[1] ?? 0;
-      if (stored === null || first <= swept || !isClaimed()) continue;
-      const blobs = [...stored.records.values(), ...this.records.values()].flatMap(
-        (record) => blobOf(record)?.name ?? [],
-      );
-      const kept = new Set([...blobs, ...this.#newBlobs]);
-      const listed = await tenure.persist('listing the archive', () => namesIn(target, SEGMENTS));
-      if (isOvertaken(stored, listed) || !isClaimed()) continue;
-      await tenure.persist('deleting old objects', () => sweep(target, first, kept));
-      swept = first;
-    }
+  /** Drops expired records. Their objects may be deleted once the next segment, a full one, is stored. */
+  expire({ expired, fromMs }: Expiry): void {
+    for (const { id } of expired) this.#records.delete(id);
+    this.updateSummary({ fromMs });
+    this.#hastenFullSegment();
   }
 
-  /** Drops the expired records, unless what takes their place is damaged. Their objects go after the next full segment. */
-  async #dropExpired(): Promise<void> {
-    const { keepMs, target, tenure } = this.#options;
-    const expiry = this.stored && expiryOf(this.stored, keepMs, tenure.options.clock.wallMs());
-    if (expiry === null) return;
-    try {
-      for (const blob of expiry.successors) for await (const _chunk of readBlob(target, blob));
-    } catch (error) {
-      if (!isDamage(error)) throw error;
-      return tenure.options.onNotice(`${error.message}, so older data is kept`);
-    }
-    for (const { id } of expiry.expired) this.records.delete(id);
-    this.summary = { ...this.summary, fromMs: expiry.fromMs };
+  #hastenFullSegment(): void {
     this.#full = null;
     this.#isUrgent = true;
+  }
+
+  /** The names of the blobs that a stored or coming segment refers to. */
+  get neededBlobs(): ReadonlySet<string> {
+    const records = [...(this.#stored?.records.values() ?? []), ...this.#records.values()];
+    return new Set([...records.flatMap((record) => blobOf(record)?.name ?? []), ...this.#newBlobs]);
   }
 }

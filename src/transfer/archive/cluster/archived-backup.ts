@@ -1,85 +1,27 @@
 /** An archive as the source of `restore` and `export`: it is replayed into a temporary backup file. */
-import { accessSync, constants, createWriteStream, existsSync, readdirSync, statSync } from 'node:fs';
-import { join } from 'node:path';
+import { createWriteStream } from 'node:fs';
 import { pipeline } from 'node:stream/promises';
 import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
-import { failureOf } from '../../../base/errors/failure.js';
 import { localText, utcText } from '../../../base/time-text.js';
 import { visible } from '../../../base/visible.js';
-import { withBackups, type NamedFile } from '../../backup/backup-chain.js';
+import type { NamedFile } from '../../backup/backup-chain.js';
 import { ScratchDisk, scratchFailure } from '../../shared/files/scratch-disk.js';
-import { bytesText, type Progress } from '../../shared/progress.js';
+import { bytesText } from '../../shared/progress.js';
 import { recordsOf, type Contents } from '../contents.js';
 import { planAt, reachOf, restorableSpans, type Choice } from '../coverage.js';
-import { BLOBS, originOf, SEGMENTS } from '../objects.js';
+import { backupAt } from '../replay.js';
 import { isDamage, openArchive } from '../segments.js';
 import { surveyArchive, type Survey } from '../survey.js';
 import type { ArchiveTarget } from '../target.js';
-import { isArchiveAddress, openTarget } from '../targets/targets.js';
+import { openTarget } from '../targets/targets.js';
+import type { Wanted } from './sources.js';
 
-export interface Wanted {
-  /** The time to restore; the newest state if undefined. */
-  readonly at?: number | undefined;
-  /** All keyspaces if empty. */
-  readonly keyspaces: readonly string[];
-  /** See `BackupOptions`. */
-  readonly isForRestore: boolean;
-  /** True if users are wanted even from a damaged archive. */
-  readonly users?: boolean | undefined;
-  readonly progress: Progress;
-  readonly warn: (warning: string) => void;
-}
-
-/** Whether the argument names a bucket, or a directory with segments. A replica's data directory has a `log` too. */
-export function isArchive(source: string): boolean {
-  if (isArchiveAddress(source)) return true;
-  try {
-    return readdirSync(join(source, SEGMENTS)).some((name) => originOf(SEGMENTS + name) !== null);
-  } catch (error) {
-    // An archive's folders are private, so another user finds the archive but cannot list it.
-    if ((error as NodeJS.ErrnoException).code === 'EACCES' && existsSync(join(source, BLOBS))) return true;
-    return false; // The reader of files and data directories reports the cause.
-  }
-}
-
-/** Throws `usage` if --at is given for a source that has only one time. */
-export function refuseTime(at: number | undefined, source?: string): void {
-  if (at === undefined) return;
-  try {
-    // A missing or unreadable path may well be meant as an archive, so its own error comes first.
-    if (source !== undefined && source !== '-' && statSync(source).isDirectory())
-      accessSync(source, constants.R_OK | constants.X_OK);
-  } catch (error) {
-    throw failureOf(error);
-  }
-  throw new KvorumError('usage', `--at needs an archive, and ${source ?? 'the running cluster'} is none`);
-}
-
-/** Throws `file_unusable` if a source that is no archive is a directory. */
-function refuseDirectory(source: string): void {
-  if (source === '-' || !existsSync(source) || !statSync(source).isDirectory()) return;
-  try {
-    accessSync(source, constants.R_OK | constants.X_OK);
-  } catch (error) {
-    throw failureOf(error);
-  }
-  const detail = `${source} is a directory that holds no archive: check its path and its mount, or name a backup file`;
-  throw new KvorumError('file_unusable', detail);
-}
-
-/** Gives `use` the backup files that the arguments of `restore` or `export` name, or the replayed state of an archive. */
-export async function withSources(
-  sources: readonly string[],
+/** Replays an archive, and gives `use` the result as a temporary backup file. */
+export async function withArchivedBackup(
+  address: string,
   wanted: Wanted,
   use: (files: readonly NamedFile[]) => Promise<void>,
 ): Promise<void> {
-  const address = sources.find(isArchive);
-  if (address === undefined) {
-    for (const source of sources) refuseDirectory(source);
-    refuseTime(wanted.at, sources[0]);
-    return await withBackups(sources, use);
-  }
-  if (sources.length > 1) throw new KvorumError('usage', 'An archive is read alone, without further sources');
   const disk = await ScratchDisk.create();
   try {
     const file = disk.pathOf('replayed.backup');
@@ -142,8 +84,6 @@ export async function withStores<Result>(
 }
 
 async function replayTo(file: string, target: ArchiveTarget, found: Survey, wanted: Wanted): Promise<void> {
-  // Imported lazily: the module loads the state machine, which a backup file does not need.
-  const { backupAt } = await import('../replay.js');
   const { progress } = wanted;
   const newestCatalog = ({ contents }: Survey): string | undefined => recordsOf(contents, 'catalog').at(-1)?.id;
   const attempt = async (known: Survey): Promise<void> => {

@@ -2,7 +2,7 @@
 import { utcText } from '../../../base/time-text.js';
 import { recordsOf, type Contents, type Deletion } from '../contents.js';
 import { deletionsOf, planAt, restorableSpans } from '../coverage.js';
-import { BLOBS, originOf, SEGMENTS } from '../objects.js';
+import { BLOBS, originOf, SEGMENTS } from '../names.js';
 import { neededObjects, surveyArchive, type Survey } from '../survey.js';
 import type { ArchiveTarget } from '../target.js';
 

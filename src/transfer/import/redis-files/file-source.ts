@@ -15,7 +15,6 @@ import type { Target } from '../import-targets.js';
 import { barText } from '../../shared/progress.js';
 import { ScratchDisk } from '../../shared/files/scratch-disk.js';
 import { filesOfManifest, isAof } from './aof-file.js';
-import { AofReplay } from './aof-replay.js';
 import { FileReader, type OpenFile } from './file-reader.js';
 import {
   isRdb,
@@ -125,6 +124,8 @@ export class RedisFiles implements AsyncDisposable {
 
   async #replayed(files: readonly OpenFile[]): Promise<ImportSource> {
     const { findings, nowMs } = this.#context;
+    // Imported lazily: the module loads the state machine.
+    const { AofReplay } = await import('./aof-replay.js');
     const replay = new AofReplay((this.#disk ??= await ScratchDisk.create()), findings, nowMs());
     for (const file of files) {
       const reader = new FileReader(file);

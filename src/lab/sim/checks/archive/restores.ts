@@ -1,7 +1,7 @@
 import { objectsOf } from '../../../../transfer/archive/blobs.js';
 import { recordsOf, type Contents, type Span } from '../../../../transfer/archive/contents.js';
 import { planAt, restorableSpans } from '../../../../transfer/archive/coverage.js';
-import { SEGMENTS } from '../../../../transfer/archive/objects.js';
+import { SEGMENTS } from '../../../../transfer/archive/names.js';
 import { backupAt, replayChains, type ReplayOptions } from '../../../../transfer/archive/replay.js';
 import { isDamage, openArchive } from '../../../../transfer/archive/segments.js';
 import { surveyArchive } from '../../../../transfer/archive/survey.js';

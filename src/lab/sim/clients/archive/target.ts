@@ -1,4 +1,4 @@
-import { SEGMENTS } from '../../../../transfer/archive/objects.js';
+import { SEGMENTS } from '../../../../transfer/archive/names.js';
 import type { ArchiveTarget, StoredObject } from '../../../../transfer/archive/target.js';
 import { KvorumError } from '../../../../base/errors/error.js';
 import type { Prng } from '../../../../base/prng.js';
