@@ -1,8 +1,6 @@
-import { createHmac } from 'node:crypto';
 import { isIPv6 } from 'node:net';
 import { TokenBuckets } from './token-buckets.js';
 import type { Principal } from './principal.js';
-import { sameHash } from './secrets.js';
 
 /** Per-client limits on one replica; null means unlimited. */
 export interface QuotaLimits {
@@ -22,19 +20,11 @@ export class Quota {
   readonly #bytes: TokenBuckets | null;
   readonly #connectionsMax: number;
   readonly #connections = new Map<string, number>();
-  /** The mark that replicas put on forwarded requests, so that these are not charged twice. */
-  readonly passedOn: string;
 
-  /** Creates the quota. `secret` keys the forwarding mark, and must be equal on all replicas. */
-  constructor({ bytesPerSecond, connections, requestsPerSecond }: QuotaLimits, secret: string) {
-    this.passedOn = createHmac('sha256', secret).update('passed on').digest('base64url');
+  constructor({ bytesPerSecond, connections, requestsPerSecond }: QuotaLimits) {
     this.#requests = requestsPerSecond === null ? null : new TokenBuckets(requestsPerSecond, CLIENTS_MAX);
     this.#bytes = bytesPerSecond === null ? null : new TokenBuckets(bytesPerSecond, CLIENTS_MAX);
     this.#connectionsMax = connections ?? Number.POSITIVE_INFINITY;
-  }
-
-  wasCounted(mark: string | undefined): boolean {
-    return mark !== undefined && sameHash(mark, this.passedOn);
   }
 
   /** Charges one request and returns 0, or returns the milliseconds to wait before retrying it. */

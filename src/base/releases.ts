@@ -104,8 +104,8 @@ export const RELEASES: readonly Release[] = [
   RELEASE_0_9,
   RELEASE_0_10,
 ];
-/** The oldest release that upgrades directly: this build opens its files, and shares a cluster with it. */
-export const OLDEST_RELEASE = RELEASE_0_1;
+/** The one older release with which this build shares a cluster. The files of all releases open. */
+export const PREVIOUS_RELEASE = RELEASE_0_9;
 export const CURRENT_RELEASE = RELEASE_0_10;
 
 /** Versions of the peer protocol, both ends included. */
@@ -113,7 +113,12 @@ export interface VersionRange {
   readonly min: number;
   readonly max: number;
 }
-export const PROTOCOL_VERSIONS: VersionRange = { min: OLDEST_RELEASE.protocol, max: CURRENT_RELEASE.protocol };
+export const PROTOCOL_VERSIONS: VersionRange = { min: PREVIOUS_RELEASE.protocol, max: CURRENT_RELEASE.protocol };
+
+/** The release that speaks protocol `version` at most. */
+export function releaseOf(version: number): Release {
+  return RELEASES.findLast(({ protocol }) => protocol <= version) ?? RELEASE_0_1;
+}
 
 /** An ability of a peer, as the protocol version of the release that introduced it. */
 export type Capability = Brand<number, 'Capability'>;
@@ -122,98 +127,8 @@ function since({ protocol }: Release): Capability {
   return protocol as Capability;
 }
 
+/** The abilities that PREVIOUS_RELEASE lacks. */
 export const PEER_CAPABILITY = {
-  /** Serves the requests that a replica forwards for its clients. */
-  forwarding: since(RELEASE_0_2),
-  /** Runs the system group, and with it runtime keyspaces and users. */
-  systemGroup: since(RELEASE_0_2),
-  /** Exchanges subscriptions and published messages. */
-  pubsub: since(RELEASE_0_2),
-  /** Relays messages within its region. */
-  relays: since(RELEASE_0_2),
-  /** Changes the members of semisync groups. */
-  semisyncMembers: since(RELEASE_0_2),
-  /** Applies entries with calls, guards and expiries (command.proto), and accepts clock reports. */
-  transactions: since(RELEASE_0_2),
-  /** Reads compressed batches (command.proto). */
-  compression: since(RELEASE_0_2),
-  /** Honors the `hashSeed` of a keyspace. */
-  hashSeed: since(RELEASE_0_2),
-  /** Sends `busy` in its pings, and pings rarely while idle. */
-  busyPings: since(RELEASE_0_2),
-
-  /** Acknowledges announced subscriptions. */
-  subscriptionAcks: since(RELEASE_0_3),
-  /** Accepts watch ids and listing cursors that name a history. */
-  positions: since(RELEASE_0_3),
-  /** Scopes client ids by user. */
-  scopedClientIds: since(RELEASE_0_3),
-  /** Serves forwarded requests for partitions that every replica holds. */
-  partitionLeaders: since(RELEASE_0_3),
-  /** Reopens the groups of a cancelled split (`closes` above 2 in command.proto). */
-  splitRollback: since(RELEASE_0_3),
-  /** Runs read calls for other replicas (`ClientRead.call` in peer.proto). */
-  readCalls: since(RELEASE_0_3),
-  /** Lets its leaderless groups become quiescent, and accepts clock reports in them. */
-  leaderlessQuiescence: since(RELEASE_0_3),
-  /** Serves requests of the HTTP API over the peer link (`ApiRequest` in peer.proto). */
-  apiRequests: since(RELEASE_0_3),
-  /** Installs a snapshot from the files of a run store (storage/checkpoint/snapshot-chunks.ts). */
-  runSnapshots: since(RELEASE_0_3),
-  /** Answers the read rounds that raft groups share (`ReadRoundRequest` in peer.proto). */
-  readRounds: since(RELEASE_0_3),
-  /** Scans in reverse for other replicas (`ClientRange.reverse` in peer.proto). */
-  reverseScans: since(RELEASE_0_3),
-
-  /** Accepts `Blocked` notices (peer.proto). */
-  blockedNotices: since(RELEASE_0_4),
-  /** Reports the room on its disk (`DiskReport` in peer.proto). */
-  diskReports: since(RELEASE_0_4),
-  /** Bases a lease only on promises (`HeartbeatResponse` in peer.proto). */
-  leasePromises: since(RELEASE_0_4),
-  /** Follows replaced data directories, compares copies and rebuilds members (`Incarnations` and later in peer.proto). */
-  repair: since(RELEASE_0_4),
-  /** Answers surveys of its copies (`is_survey` and `about` of `RebuildRequest` in peer.proto). */
-  surveys: since(RELEASE_0_5),
-  /** Accepts TLS connections that carry the pulses of a blocked peer (transport/tcp/pulses.ts). */
-  pulses: since(RELEASE_0_5),
-  /** Answers the probes of a snapshot stream (replica/groups/ordered/snapshot-probes.ts). */
-  snapshotProbes: since(RELEASE_0_5),
-  /** Accepts reports of the reads of a cache (`KeyUses` in peer.proto). */
-  keyUses: since(RELEASE_0_5),
-
-  /** Drains a member before a planned handover (`Drain` in peer.proto). */
-  drains: since(RELEASE_0_6),
-  /** Carries out the intents of membership changes (replica/control/members). */
-  intents: since(RELEASE_0_6),
-  /** Exchanges address statements (`AddressBook` in peer.proto). */
-  addresses: since(RELEASE_0_6),
-  /** Accepts the sizes of partitions, and queries for them (`SizeReport` and `SizeQuery` in peer.proto). */
-  sizeReports: since(RELEASE_0_6),
-  /** Answers polls for changed keys (`KeyPoll` in peer.proto). */
-  keyPolls: since(RELEASE_0_6),
-
-  /** Names a replica that is being removed as the master of no hash slot (api/resp/shards.ts). */
-  yieldsSlots: since(RELEASE_0_7),
-  /** Stops forwarding to a peer that announces its shutdown (`stopping` of `ClientRequestBody` in peer.proto). */
-  stopNotices: since(RELEASE_0_7),
-  /** Tells whether it has caught up (replica/routing/forwarding/returning-peers.ts). */
-  catchUpProbes: since(RELEASE_0_7),
-  /** Forms a rejoin floor from several surviving logs (replica/control/repair/joint-floor.ts). */
-  jointFloors: since(RELEASE_0_7),
-
-  /** States the id of its history in the handshake. */
-  histories: since(RELEASE_0_8),
-  /** Compares the ids of terms, to detect a log that was rolled back. */
-  termIds: since(RELEASE_0_8),
-  /** Accepts tunnels, and forwards their segments (transport/tcp/tunnels.ts). */
-  tunnels: since(RELEASE_0_8),
-  /** Compares its health with that of a peer, and avoids slow disks (`HealthReport` in peer.proto). */
-  healthReports: since(RELEASE_0_8),
-  /** Tells the other members of a raft group how far its followers are (`Progress` in peer.proto). */
-  progressReports: since(RELEASE_0_8),
-  /** Delivers a committed message once, however many replicas send it (`MessagePosition` in peer.proto). */
-  messagePositions: since(RELEASE_0_9),
   /** Logs the revision floor where the past of a partition is unknown (kv/LEASES.md). */
   revisionFloors: since(RELEASE_0_10),
   /** Sends the keyspace events of the groups that it leads, and takes those of other leaders (replica/streams/pubsub/DESIGN.md). */
@@ -229,16 +144,6 @@ export interface PeerVersions {
   versionOf(peer: ReplicaId): number;
 }
 
-/** Whether protocol `version` includes the capability. False for an unknown version, which is 0 or undefined. */
-export function versionSupports(version: number | undefined, capability: Capability): boolean {
-  return version !== undefined && version >= capability;
-}
-
-/** Whether protocol `version` is known, and predates the capability. */
-export function versionLacks(version: number | undefined, capability: Capability): boolean {
-  return version !== undefined && version > 0 && version < capability;
-}
-
 /** Whether the peer is connected and has the capability. */
 export function peerSupports(peers: PeerVersions, peer: ReplicaId, capability: Capability): boolean {
   return peers.versionOf(peer) >= capability;
@@ -246,5 +151,6 @@ export function peerSupports(peers: PeerVersions, peer: ReplicaId, capability: C
 
 /** Whether the peer is connected and lacks the capability. A disconnected peer neither supports nor lacks one. */
 export function peerLacks(peers: PeerVersions, peer: ReplicaId, capability: Capability): boolean {
-  return versionLacks(peers.versionOf(peer), capability);
+  const version = peers.versionOf(peer);
+  return version > 0 && version < capability;
 }

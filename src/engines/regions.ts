@@ -6,7 +6,7 @@ export interface Regions {
   readonly isSingle?: boolean;
   /** The region of `member`, or null if unknown; such a member never relays and is served directly. */
   of(member: ReplicaId): string | null;
-  /** True if `member` supports relaying; older versions do not. */
+  /** True if `member` can relay now, because it is connected. */
   relays(member: ReplicaId): boolean;
 }
 

@@ -30,7 +30,7 @@ export interface AssemblyOptions extends Omit<ReplicaOptions, Wired>, Partial<Pi
   readonly disk?: Pick<FullDiskOptions, 'dir' | 'measure'> | undefined;
   /** The parts of the router that only a server or the simulator has. */
   readonly routing?: Partial<Omit<NodeRouterOptions, keyof ReplicaOptions | 'replica' | 'space'>>;
-  /** Leaves out parts that every server has, for a replica that stands for an older release or replays a saved plan. */
+  /** Leaves out parts that every server has, for a replica that replays a saved plan. */
   readonly without?: { readonly systemGroup?: boolean; readonly addressExchange?: boolean; readonly pubsub?: boolean };
   /** Gives up the leadership of a group because the disk is nearly full. Default: a leadership transfer, for Raft only. */
   readonly handOver?: (router: NodeRouter, group: Keyspace) => void;

@@ -6,6 +6,7 @@ import type { Storage } from '../storage/storage.js';
 import type { Certificates } from '../tls/certificates.js';
 import { createDelayedTransport } from '../transport/delayed.js';
 import { createTcpTransport } from '../transport/tcp/index.js';
+import { sockets } from '../transport/tcp/sockets.js';
 import type { StreamNetwork } from '../transport/tcp/streams.js';
 import { createTlsNetwork } from '../transport/tcp/tls-sockets.js';
 import type { Transport } from '../transport/transport.js';
@@ -24,12 +25,18 @@ export interface LinksOptions {
   readonly standIn?: { readonly isAvailable: boolean };
 }
 
+export type NetworkOptions = Pick<LinksOptions, 'certificates' | 'logger' | 'network'>;
+
+/** The source of a replica's peer connections. */
+export function networkOf({ certificates, logger, network = sockets }: NetworkOptions): StreamNetwork {
+  const tls = certificates?.peer ?? null;
+  return tls === null ? network : createTlsNetwork(tls, logger);
+}
+
 /** Creates the peer links of a replica from its topology. */
 export function createLinks(options: LinksOptions): Transport {
-  const { certificates, config, startNumber, logger, prng, storage, topology } = options;
+  const { config, startNumber, logger, prng, storage, topology } = options;
   const { id: self, peer: own } = config;
-  const tls = certificates?.peer ?? null;
-  const network = tls === null ? options.network : createTlsNetwork(tls, logger);
   const transport = createTcpTransport({
     self,
     cluster: topology.cluster,
@@ -44,7 +51,7 @@ export function createLinks(options: LinksOptions): Transport {
     logger,
     prng,
     sendsPulses: () => options.standIn?.isAvailable === true,
-    ...(network !== undefined && { network }),
+    network: networkOf(options),
   });
   const rangeMs = delaysOf(topology, self);
   const seed = topology.network.delaySeed;

@@ -8,7 +8,6 @@ import { assertDefined } from '../base/assert.js';
 import { systemClock } from '../base/clock.js';
 import { databaseName, DATABASES } from '../base/databases.js';
 import type { KvorumError } from '../base/errors/error.js';
-import { PEER_CAPABILITY, peerSupports } from '../base/releases.js';
 import { systemScheduler } from '../base/scheduler.js';
 import { httpUrl } from '../config/address.js';
 import type { HostPort, KeyspaceConfig, Topology } from '../config/topology.js';
@@ -68,7 +67,7 @@ export class NodeRouter implements Router {
   readonly region: string | null;
   readonly system?: SystemControl;
   readonly certificates?: Certificates;
-  readonly peerApi?: PeerApi;
+  readonly peerApi: PeerApi;
   readonly clientOrders: ClientOrders;
   readonly defaultKeyspace: Keyspace;
   readonly sessions: SessionTokens;
@@ -128,7 +127,7 @@ export class NodeRouter implements Router {
       full: () => this.#full(),
     });
     if (this.#keyspaces.system !== undefined) this.system = this.#keyspaces.system;
-    if (replica.peerApi !== null) this.peerApi = replica.peerApi;
+    this.peerApi = assertDefined(replica.peerApi, 'the keyspaces have enabled forwarding');
     const { clock = systemClock, scheduler = systemScheduler } = options;
     const timing = { clock, scheduler, timeoutMs: topology.timing.requestTimeoutMs };
     this.clientOrders = linkClientOrders(replica, options.transport, () => this.replicas, timing);
@@ -140,7 +139,7 @@ export class NodeRouter implements Router {
         bytesPerSecond: clientBytesPerSecond,
         connections: clientConnectionsMax,
       };
-      this.quota = new Quota(limits, topology.session.key ?? this.cluster);
+      this.quota = new Quota(limits);
     }
     this.defaultKeyspace = assertDefined(
       this.keyspace(topology.defaultKeyspace),
@@ -184,11 +183,9 @@ export class NodeRouter implements Router {
 
   /** Tells the peers to forward no more requests to this replica, and answers their writes in progress. */
   async drainForwarded(): Promise<void> {
-    const { replica, topology, transport } = this.#options;
+    const { replica, topology } = this.#options;
     if (!replica.admission.open && !replica.admission.servesUnfounded) return;
-    const peers = this.links().flatMap(({ peer }) =>
-      peerSupports(transport, peer, PEER_CAPABILITY.stopNotices) ? peer : [],
-    );
+    const peers = this.links().flatMap(({ connected, peer }) => (connected ? peer : []));
     await replica.forwarding?.drain(peers, 2 * topology.timing.electionTimeoutMs[1]);
   }
 

@@ -41,6 +41,7 @@ import { checkpointFilesMax, openFilesLimit } from './open-files.js';
 import { AdminReset, userOfTopology } from './first-user.js';
 import { formatAddress, type NodeRouter } from './node-router.js';
 import { NoteFile } from './note-file.js';
+import { refuseOlderPeers } from './older-peers.js';
 import { drainReplica, handOver } from './shutdown.js';
 import type { StandIn } from './stand-in.js';
 import { Warnings } from './warnings.js';
@@ -110,6 +111,7 @@ async function start(options: NodeOptions, journal: Journal, closers: (() => Pro
   );
   const certificates = await openCertificates(topology, config, logger);
   closers.push(async () => certificates?.close());
+  await refuseOlderPeers({ ...options, config, certificates });
   const firstUser = await userOfTopology(topology);
   const startMs = performance.now();
   const storage = await openReplicaStorage(options);

@@ -41,8 +41,6 @@ export function groupChecks(sources: ReadinessSources, only?: ReadonlySet<GroupI
   const isHeld = (member: Ordered | LeaderlessMember): boolean =>
     // The first voting keyspace waits for a rolling restart, which in turn waits for this replica.
     (isLeaderless(member) || only !== undefined || !sources.replica.admission.servesUnfounded) &&
-    // So does a keyspace that the peers open only after their upgrade.
-    (only !== undefined || !sources.replica.awaitsUpgrade(parseGroupId(member.group).keyspace)) &&
     // A new database must not take the others out of service, so only a probe that names it waits for it.
     (only?.has(member.group) ?? sources.replica.system?.isBeginning(member) !== true) &&
     sources.replica.system?.holds(member.group) !== false &&

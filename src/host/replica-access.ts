@@ -4,7 +4,6 @@ import { COMMANDS } from '../api/resp/commands/registry.js';
 import { systemClock } from '../base/clock.js';
 import { systemScheduler } from '../base/scheduler.js';
 import { KvorumError } from '../base/errors/error.js';
-import { PEER_CAPABILITY, peerLacks } from '../base/releases.js';
 import type { Topology } from '../config/topology.js';
 import type { Replica } from '../replica/loop/replica.js';
 import type { Keyspace } from '../replica/router.js';
@@ -75,18 +74,10 @@ export class ReplicaAccess {
     const { repair, system } = this.#options.replica;
     if (!this.#isNew || system === null || !this.#options.joining()) return true;
     if (repair.isRebuilding(SYSTEM_GROUP)) return false;
-    if (!system.member.hasCaughtUp && !this.#hasOldPeer()) return false;
+    if (!system.member.hasCaughtUp) return false;
     this.#isNew = false;
     this.follow();
     return true;
-  }
-
-  /**
-   * Whether a connected peer predates users. If so there are none: creating the first requires support by all replicas.
-   */
-  #hasOldPeer(): boolean {
-    const { transport } = this.#options;
-    return transport.status().some(({ peer }) => peerLacks(transport, peer, PEER_CAPABILITY.systemGroup));
   }
 
   /** Reloads the users after the system group has changed. */

@@ -3,7 +3,6 @@ import { once } from 'node:events';
 import { Socket } from 'node:net';
 import type { HttpServer } from '../api/http/index.js';
 import type { Logger } from '../base/logger.js';
-import { PEER_CAPABILITY, versionSupports } from '../base/releases.js';
 import { clearTimeout, performance, setImmediate, setTimeout } from '../base/timers.js';
 import type { Router } from '../replica/router.js';
 import type { Beat, Relayed, ToStandIn } from './stand-in-messages.js';
@@ -60,9 +59,7 @@ export class StandIn {
     const replica = this.#replica;
     if (replica === null || !this.isAvailable) return;
     if (!this.#isOnShift && nowMs - this.#blockedSinceMs < BLOCKED_MS_MIN) return;
-    const pulsed = replica.router.links().filter(({ encrypted, version = 0 }) => {
-      return encrypted === true && versionSupports(version, PEER_CAPABILITY.pulses);
-    });
+    const pulsed = replica.router.links().filter(({ encrypted }) => encrypted === true);
     if (replica.http === null && pulsed.length === 0) return;
     const beat: Beat = { liveness: replica.router.liveness(), peers: pulsed.map(({ address }) => address) };
     try {

@@ -188,8 +188,7 @@ function admissionWarnings({ admission: { refusedPeers, unfoundedBecause } }: Re
 }
 
 function undeclaredWarnings(replica: Replica): Warning[] {
-  // The upgrade of the peers may yet show that no topology lists the keyspace.
-  const names = [...(replica.declared?.adopted.keys() ?? [])].filter((name) => !replica.awaitsUpgrade(name)).sort();
+  const names = [...(replica.declared?.adopted.keys() ?? [])].sort();
   if (names.length === 0) return [];
   const detail =
     `the topology lacks keyspace${names.length === 1 ? '' : 's'} ${names.join(', ')}, which the cluster still serves. ` +

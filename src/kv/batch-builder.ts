@@ -179,7 +179,7 @@ export function callCommand(name: string, words: CallWords, { keyBytes, valueByt
 }
 
 /** True for a command that needs the leader's timestamp in its batch. */
-export function needsTime({ calls, operations, otherwise = [] }: Command): boolean {
+function needsTime({ calls, operations, otherwise = [] }: Command): boolean {
   return calls !== undefined || operations.some(hasExpiry) || otherwise.some(hasExpiry);
 }
 

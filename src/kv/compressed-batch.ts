@@ -39,19 +39,18 @@ export function isCompressedEntry({ kind, payload }: EntryLike): boolean {
 /** Compresses the batches of one group, and backs off for a while when its data does not compress. */
 export class BatchCompressor {
   readonly #stats: CompressionStats;
-  readonly #allowed: () => boolean;
+  readonly #isEnabled: boolean;
   readonly #attempts = new Attempts();
 
-  /** `allowed` is consulted before each attempt, because an older member cannot store compressed batches. */
-  constructor(stats: CompressionStats, allowed: () => boolean) {
+  constructor(stats: CompressionStats, isEnabled: boolean) {
     this.#stats = stats;
-    this.#allowed = allowed;
+    this.#isEnabled = isEnabled;
   }
 
   /** Returns the compressed form of a batch of `commands` commands if that pays, otherwise `payload` itself. */
   pack(payload: Uint8Array, commands: number): Uint8Array {
-    if (payload.length < commands * COMPRESSED_COMMAND_BYTES) return payload;
-    const packed = this.#attempts.run(() => (this.#allowed() ? compressBatch(payload) : null));
+    if (payload.length < commands * COMPRESSED_COMMAND_BYTES || !this.#isEnabled) return payload;
+    const packed = this.#attempts.run(() => compressBatch(payload));
     if (packed === null) return payload;
     this.#stats.compressedFrom += payload.length;
     this.#stats.compressedTo += packed.length;

@@ -316,8 +316,6 @@ export interface KeyspaceLineage {
   readonly label: string;
   /** The error for requests after the keyspace was dropped; null while it exists. */
   readonly ended: KvorumError | null;
-  /** Older replicas refuse watch ids and cursors that name a history, so none are issued during a rolling upgrade. */
-  readonly hasOlderPeers: boolean;
   /** The parents of the last split; null if it was too long ago, or there was none since the replica started. */
   readonly parents: Parents | null;
   /** Calls `listener` whenever the cluster metadata has changed; returns a function that unsubscribes. */

@@ -71,8 +71,6 @@ export type ApiHandler = (
 
 /** Requests of the HTTP API between replicas, over the peer link. */
 export interface PeerApi {
-  /** Whether the replica had `PEER_CAPABILITY.apiRequests` on its last connection. */
-  isSupportedBy(replica: ReplicaId): boolean;
   /** Sends the request once. `done` is called once, possibly before this method returns. */
   ask(to: ReplicaId, request: ApiRequest, timeoutMs: number, done: (outcome: ApiResponse | ApiFailure) => void): void;
   /** The handler for other replicas' requests, which are refused while it is null. */
@@ -109,8 +107,8 @@ export interface Router {
   readonly defaultKeyspace: Keyspace;
   /** Every replica of the topology and every member that was added. */
   readonly replicas: readonly ReplicaInfo[];
-  /** The means to send API requests to other replicas; absent if there are no peer links. */
-  readonly peerApi?: PeerApi;
+  /** The means to send API requests to other replicas. */
+  readonly peerApi: PeerApi;
   /** Carries CLIENT KILL and its like to all replicas. */
   readonly clientOrders: ClientOrders;
   /** The shortest time since a client of a connected peer has used the key with this `useHashOf`; Infinity without peers. */

@@ -1,7 +1,6 @@
 import type { Grant } from '../access/grants.js';
 import type { KnownUsers, Token, User } from '../access/users.js';
 import type { ReplicaId, Revision } from '../base/brand.js';
-import type { Capability } from '../base/releases.js';
 import type { Move, Violation } from '../cluster/planner/types.js';
 import type { Libraries } from '../commands/libraries.js';
 import type { LibraryCompiler } from '../commands/library-compiler.js';
@@ -49,8 +48,8 @@ export interface SystemControl {
   readonly splits: readonly SplitProgress[];
   /** The system group as a keyspace. It decides the cluster's membership if no keyspace is on all replicas. */
   readonly group: Keyspace;
-  /** Members that are down, or lack the capability. */
-  lacking(capability: Capability): readonly ReplicaId[];
+  /** The members that are down. */
+  absent(): readonly ReplicaId[];
   /** Whether an operator has created the keyspace at run time. */
   isCreated(name: string): boolean;
   /** Whether this replica's keyspaces reflect all that it has applied of the system group. */

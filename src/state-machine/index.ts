@@ -1,4 +1,4 @@
-export { BatchBuilder, needsTime } from '../kv/batch-builder.js';
+export { BatchBuilder } from '../kv/batch-builder.js';
 export { countCommands, decodeBatch, validateBatch, type DecodedBatch } from '../kv/batch-reader.js';
 export type { Cause, Change, ChangeHistory } from '../kv/history.js';
 export type { FrozenState, KvBase, KvChange } from '../kv/records.js';

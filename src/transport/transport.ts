@@ -16,7 +16,7 @@ export interface IntroducedMember {
   readonly folder: string | null;
   /** The member's peer address as `host:port`; null if unknown. */
   readonly peer: string | null;
-  /** Set if the member votes in no group. Older versions omit the field. */
+  /** Set if the member votes in no group. */
   readonly learner?: true;
 }
 

@@ -17,5 +17,4 @@ export {
 export { isSupportedIn, type WireEnvelope } from './envelope.js';
 export { encodeStatements } from './addresses.js';
 export { encodeFormation, type WireFormation } from './formation.js';
-export { withoutCompression } from './uncompressed.js';
 export { WireError, type WireErrorReason } from './wire-error.js';

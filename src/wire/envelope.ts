@@ -1,10 +1,9 @@
 import type { GroupId } from '../base/brand.js';
-import { PEER_CAPABILITY, PROTOCOL_VERSIONS, RELEASE_0_2, versionSupports } from '../base/releases.js';
-import type { Entry, EntryKind } from '../engines/entry.js';
-import { isReadRoundMessage, isRelayed, type EngineMessage } from '../engines/messages.js';
+import { PEER_CAPABILITY } from '../base/releases.js';
+import type { EntryKind } from '../engines/entry.js';
+import type { EngineMessage } from '../engines/messages.js';
 import type { ForwardProposalResponse } from '../engines/raft/messages.js';
 import { enumNames, messageType } from './protobuf.js';
-import { hasCompressed } from './uncompressed.js';
 
 /** A message and its group. Duplicates the transport's Envelope, which this lower layer cannot import. */
 export interface WireEnvelope {
@@ -65,42 +64,9 @@ export function isFrequent(message: EngineMessage): message is FrequentMessage {
   return frequent.has(message.type);
 }
 
-/** The first field of Envelope.message that release 0.1 does not know. */
-const FORWARDING_FIELD_FIRST = 34;
-
 /** True when a peer that speaks `version` understands the message: an unknown one would cost the connection. */
 export function isSupportedIn(version: number, { message }: WireEnvelope): boolean {
-  if (version >= PROTOCOL_VERSIONS.max) return true;
-  if (
-    !versionSupports(version, PEER_CAPABILITY.termIds) &&
-    (message.type === 'compareRequest' || message.type === 'compareResponse')
-  )
-    return false;
-  if (!versionSupports(version, PEER_CAPABILITY.numberClaims) && message.type === 'numberClaims') return false;
-  if (!versionSupports(version, PEER_CAPABILITY.healthReports) && message.type === 'healthReport') return false;
-  if (!versionSupports(version, PEER_CAPABILITY.progressReports) && message.type === 'progress') return false;
-  if (!versionSupports(version, PEER_CAPABILITY.drains) && message.type === 'drain') return false;
-  if (
-    !versionSupports(version, PEER_CAPABILITY.sizeReports) &&
-    (message.type === 'sizeReport' || message.type === 'sizeQuery')
-  )
-    return false;
-  if (!versionSupports(version, PEER_CAPABILITY.keyUses) && message.type === 'keyUses') return false;
-  if (!versionSupports(version, PEER_CAPABILITY.diskReports) && message.type === 'diskReport') return false;
-  if (!versionSupports(version, PEER_CAPABILITY.repair) && MESSAGE_FIELDS[message.type] >= MESSAGE_FIELDS.incarnations)
-    return false;
-  if (!versionSupports(version, PEER_CAPABILITY.readRounds) && isReadRoundMessage(message)) return false;
-  return version >= RELEASE_0_2.protocol || isKnownToFirstRelease(message);
-}
-
-function isKnownToFirstRelease(message: EngineMessage): boolean {
-  if (MESSAGE_FIELDS[message.type] >= FORWARDING_FIELD_FIRST || isRelayed(message)) return false;
-  return !(message.type === 'appendRequest' && message.entries.some(changesMembers)) && !hasCompressed(message);
-}
-
-/** Whether a quorum entry also changes the members. Release 0.1 only knows the one-byte write quorum. */
-function changesMembers({ kind, payload }: Entry): boolean {
-  return kind === 'quorum' && payload.length > 1;
+  return version >= PEER_CAPABILITY.numberClaims || message.type !== 'numberClaims';
 }
 
 /** EntryKind of peer.proto; 0 is never sent. */

@@ -57,7 +57,6 @@ function describe(message: FrequentMessage, to: Fields): void {
       to.number(1, message.term);
       to.number(2, message.readRound);
       to.number(3, message.quiesce ?? false);
-      to.number(4, message.promisesLease ?? false);
       return to.number(5, message.promiseMs ?? 0);
     case 'readIndexRequest':
       to.number(1, message.term);

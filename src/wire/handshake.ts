@@ -2,7 +2,7 @@ import { keyHash } from '../../native-like/key-hash/index.js';
 import { assert } from '../base/assert.js';
 import type { ReplicaId } from '../base/brand.js';
 import { describeLayout, isSameLayout, type KeyspaceLayout } from '../base/layout.js';
-import { PEER_CAPABILITY, versionSupports, type VersionRange } from '../base/releases.js';
+import { CURRENT_RELEASE, PREVIOUS_RELEASE, releaseOf, type VersionRange } from '../base/releases.js';
 import { decodeChecked } from './checked.js';
 import { frameOf } from './encode.js';
 import { enumNames, messageType, type Messages } from './protobuf.js';
@@ -18,6 +18,9 @@ export interface FeatureLevels {
 /** The feature levels assumed for a peer whose handshake names none. */
 export const NO_LEVELS: FeatureLevels = { current: 0, supported: 0 };
 
+/** The recipient of a Hello that only asks for the peer's versions. No replica has this id, so every release refuses the Hello, and states them. */
+export const VERSION_INQUIRY = '(version inquiry)';
+
 /** The first frame of the dialling replica. Fields as in peer.proto. */
 export interface Hello {
   readonly versions: VersionRange;
@@ -28,22 +31,22 @@ export interface Hello {
   readonly nonce: Uint8Array;
   /** The identity of the sender's data directory; null for an in-memory replica. */
   readonly folder: string | null;
-  /** The sender's advertised peer address. Older versions omit it. */
+  /** The sender's advertised peer address. */
   readonly address?: string;
-  /** The layouts of the keyspaces in the sender's topology. Older versions omit them. */
+  /** The layouts of the keyspaces in the sender's topology. */
   readonly layouts?: readonly Messages['peer.Layout'][];
   readonly levels?: FeatureLevels;
-  /** The sender's heap limit. Older versions omit it. */
+  /** The sender's heap limit. */
   readonly heapMib?: number;
-  /** The data directory to which the sender has bound the recipient, if any. Older versions omit it. */
+  /** The data directory to which the sender has bound the recipient, if any. */
   readonly toFolder?: string;
   /** Set if the sender is a member, and knows the recipient as a member or as joining. */
   readonly toMember?: boolean;
   /** Set if this direct connection continues the sender's tunnel. */
   readonly endsTunnel?: boolean;
-  /** The revision of the sender's record of declared keyspaces. Older versions omit it. */
+  /** The revision of the sender's record of declared keyspaces. */
   readonly declarationsRevision?: number;
-  /** The id of the sender's history. Absent if it has none yet, and in older versions. */
+  /** The id of the sender's history. Absent if it has none yet. */
   readonly history?: string;
   /** Sent without `history`: the `listingOf` each peer in the sender's topology. */
   readonly listed?: readonly number[];
@@ -51,9 +54,9 @@ export interface Hello {
 
 /** The evidence, besides its id and data directory, with which a peer asks to connect. */
 export interface Credentials {
-  /** Null if the peer has no history yet, or runs an older version. */
+  /** Null if the peer has no history yet. */
   readonly history: string | null;
-  /** Set for a dialling peer without a history. A peer that answers has proved its address, and an older one states no topology. */
+  /** Set for a dialling peer without a history. A peer that answers has proved its address. */
   readonly claim?: { readonly address: string | null; readonly listed: readonly number[] };
 }
 
@@ -81,10 +84,10 @@ export interface HelloAccepted {
   readonly from: string;
   readonly startNumber: number;
   readonly folder: string | null;
-  /** The address at which the acceptor dials the sender of the Hello. Older versions omit it. */
+  /** The address at which the acceptor dials the sender of the Hello. */
   readonly dials?: string;
   readonly levels?: FeatureLevels;
-  /** The acceptor's heap limit. Older versions omit it. */
+  /** The acceptor's heap limit. */
   readonly heapMib?: number;
   /** As `Hello.history`. */
   readonly history?: string;
@@ -145,10 +148,8 @@ export function listingOf(id: string, address: string): number {
   return keyHash(`${id} ${address}`, 0);
 }
 
-/** The credentials in a Hello or an acceptance. A replica that offers only older `versions` reads none. */
-export function credentialsIn(stated: Hello | HelloAccepted, { versions }: Identity): Credentials {
-  const version = Math.min(versions.max, 'version' in stated ? stated.version : stated.versions.max);
-  if (!versionSupports(version, PEER_CAPABILITY.histories)) return { history: null };
+/** The credentials in a Hello or an acceptance. */
+export function credentialsIn(stated: Hello | HelloAccepted): Credentials {
   if ('version' in stated || stated.history !== undefined) return { history: stated.history ?? null };
   return { history: null, claim: { address: stated.address ?? null, listed: stated.listed ?? [] } };
 }
@@ -261,8 +262,9 @@ export function judgeHello(hello: Hello, own: Identity, admits: AdmissionCheck):
   if (hello.cluster !== cluster) {
     return refuse('wrong_cluster', `replica ${from} belongs to cluster ${cluster}, not to ${hello.cluster}`);
   }
+  if (hello.versions.max < versions.min) return refuse('wrong_version', olderPeerText(hello, from));
   const version = Math.min(hello.versions.max, versions.max);
-  if (version < Math.max(hello.versions.min, versions.min)) {
+  if (version < hello.versions.min) {
     const theirs = `${hello.versions.min} to ${hello.versions.max}`;
     return refuse('wrong_version', `replica ${from} speaks versions ${versions.min} to ${versions.max}, not ${theirs}`);
   }
@@ -271,9 +273,24 @@ export function judgeHello(hello: Hello, own: Identity, admits: AdmissionCheck):
   if (difference !== null) return refuse('wrong_cluster', difference);
   const refusal = hello.from === from ? 'unknown_replica' : admits(hello.from, hello.folder);
   if (refusal === null) return { outcome: 'accepted', version, cluster, from, startNumber, folder };
-  // Older versions know `left_out` only as `wrong_cluster`; the text has the details.
-  const isTooNew = refusal === 'left_out' && !versionSupports(version, PEER_CAPABILITY.histories);
-  return refuse(isTooNew ? 'wrong_cluster' : refusal, admissionText(refusal, from, hello.from));
+  return refuse(refusal, admissionText(refusal, from, hello.from));
+}
+
+/** A replica with the versions that it has stated in a Hello or a refusal. */
+export type StatedVersions = Pick<HelloRefused, 'from' | 'versions'>;
+
+/** States that a peer's release is too old for `self`. */
+export function releaseGapText({ from, versions }: StatedVersions, self: string): string {
+  return (
+    `replica ${from} runs Kvorum ${releaseOf(versions.max).name}, and replica ${self} runs ${CURRENT_RELEASE.name}, ` +
+    `which needs peers of ${PREVIOUS_RELEASE.name} or later`
+  );
+}
+
+/** Explains to both sides why the running replica `self` has no link to an older peer. The directory of `self` cannot go back. */
+export function olderPeerText(peer: StatedVersions, self: string): string {
+  const advice = `stop all replicas that are older than ${PREVIOUS_RELEASE.name}, then start them with ${CURRENT_RELEASE.name}`;
+  return `${releaseGapText(peer, self)}: ${advice}`;
 }
 
 /** Describes the first keyspace whose layout differs between the two topologies; null if all agree. */

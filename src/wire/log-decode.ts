@@ -12,7 +12,6 @@ import { WireError } from './wire-error.js';
 
 /** The `quiesce` flag, spread only into the few heartbeats that carry it. */
 const QUIESCE = { quiesce: true } as const;
-const PROMISES_LEASE = { promisesLease: true } as const;
 const WANTS_COMMIT = { wantsCommit: true } as const;
 
 interface Scalars {
@@ -79,7 +78,6 @@ export function readLogMessage(frame: Frame, reader: FieldReader, type: LogMessa
         term,
         readRound: second,
         ...(third !== 0 && QUIESCE),
-        ...(fourth !== 0 && PROMISES_LEASE),
         ...(fifth !== 0 && { promiseMs: fifth }),
       };
     case 'readIndexRequest':

@@ -188,7 +188,7 @@ export const LONG_FILES: readonly string[] = [
   'unit/lab/sim/world/regions',
   'unit/replica/backpressure',
   'unit/replica/control/founding/declared/life-cycle',
-  'unit/replica/control/legacy/lapsed-peers',
+  'unit/replica/control/legacy/lapsed-system-group',
   'unit/replica/disks/full-disk',
   'unit/replica/groups/execution/admission',
   'unit/replica/groups/execution/executor',

@@ -48,8 +48,6 @@ export class Exchange {
   session: SessionScope | null = null;
   /** Replaces the problem document with another JSON format for errors, as `/kvs` needs. */
   errorDocument: ((shown: KvorumError) => string) | null = null;
-  /** True for an idempotent write, which may be sent again after a lost connection. */
-  isRepeatable = false;
   /** The administrative action that the audit log records, whatever its result. Null for other requests. */
   audited: AuditedAction | null = null;
   /** True for a read-only request, which can still be refused when its response is ready. */

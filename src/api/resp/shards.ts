@@ -1,6 +1,5 @@
 import type { ReplicaId } from '../../base/brand.js';
 import { HASH_SLOTS } from '../../base/hash-slot.js';
-import { PEER_CAPABILITY, versionLacks, type Capability } from '../../base/releases.js';
 import type { Keyspace, Router } from '../../replica/router.js';
 import { membershipsOf } from '../../replica/routing/keyspace-admin.js';
 import { nearestFirst } from '../slot-ranges.js';
@@ -50,20 +49,11 @@ export function isOffered(router: Router, id: ReplicaId): boolean {
   return isUp(router, id) && !isLeaving(router, id) && !isSlow(router, id);
 }
 
-/**
- * The holders that may be masters in cluster mode. A replica that is being removed, or has a slow disk, yields its slots, unless an older peer
- * goes on naming it: the two would redirect a client in a circle.
- */
+/** The holders that may be masters in cluster mode. A replica that is being removed, or has a slow disk, yields its slots. */
 function withoutYielding(router: Router, holders: readonly ReplicaId[]): readonly ReplicaId[] {
   const [departing, slow] = [router.departure.departing, router.health.slow];
   if (departing.length + slow.length === 0) return holders;
-  const allKnow = (capability: Capability): boolean =>
-    !router.links().some(({ connected, version }) => connected && versionLacks(version, capability));
-  const yielding = [
-    ...(allKnow(PEER_CAPABILITY.yieldsSlots) ? departing : []),
-    ...(allKnow(PEER_CAPABILITY.healthReports) ? slow : []),
-  ];
-  return holders.filter((id) => !yielding.includes(id));
+  return holders.filter((id) => !departing.includes(id) && !slow.includes(id));
 }
 
 function speaksRedis(router: Router, id: ReplicaId): boolean {

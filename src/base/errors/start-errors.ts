@@ -64,6 +64,14 @@ export const START_ERRORS = {
     retry: 'never',
     help: 'Run the version that the detail names, or a newer one.',
   },
+  peer_too_old: {
+    title: 'A peer runs a release that cannot share a cluster with this version',
+    http: 500,
+    resp: 'ERR',
+    exit: 3,
+    retry: 'never',
+    help: 'The data directory is unchanged. Stop the whole cluster and start it with this version, or first upgrade it to the release that the detail names, one replica at a time.',
+  },
   address_in_use: {
     title: 'The address is in use',
     http: 500,

@@ -58,7 +58,7 @@ export class Peer {
   mismatch: { readonly hashes: string; readonly tick: number; readonly firstTick: number } | null = null;
   /** Origins that may have more batches than `has` shows, in the peer's memory or at a member not heard from here. */
   pending: ReadonlySet<OriginId> = new Set();
-  /** The membership hash in the peer's last digest; null if unknown, as for an older release. */
+  /** The membership hash in the peer's last digest; null if unknown. */
   membersHash: number | null = null;
   /** Number of the peer's last digest, for detecting duplicates and reordering. */
   round = 0;

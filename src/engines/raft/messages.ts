@@ -22,7 +22,7 @@ export interface AppendRequest extends Base {
   readonly relayTo?: readonly ReplicaId[];
   /** The leader that issued this request, set only when `from` is a relay. */
   readonly leader?: ReplicaId;
-  /** Marks a commit notice, which is answered only if it is rejected. Older versions ignore the field. */
+  /** Marks a commit notice, which is answered only if it is rejected. */
   readonly isNotice?: boolean;
 }
 
@@ -39,7 +39,7 @@ export interface AppendResponse extends Base {
   readonly hintTerm: Term;
   /**
    * Marks a rejection because the leader lacks the follower's committed entry at (hintIndex, hintTerm); see
-   * lost-history.ts. Older versions omit the field, which means false.
+   * lost-history.ts.
    */
   readonly diverged?: boolean;
   /** Set by the driver of a follower whose clients wait for changes, and so for the commit of these entries. */
@@ -62,10 +62,8 @@ export interface HeartbeatResponse extends Base {
   readonly type: 'heartbeatResponse';
   /** The heartbeat round being acknowledged; 0 requests a heartbeat from a quiescent leader. */
   readonly readRound: number;
-  /** True if the follower accepts the heartbeat's offer of quiescence. Older versions omit the field. */
+  /** True if the follower accepts the heartbeat's offer of quiescence. */
   readonly quiesce?: boolean;
-  /** Release 0.4's promise of an unknown length, on which no lease rests. */
-  readonly promisesLease?: boolean;
   /** The time for which the follower withholds its vote (lease-promise.ts); absent if it promises nothing. */
   readonly promiseMs?: number;
 }

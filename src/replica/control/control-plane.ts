@@ -1,6 +1,6 @@
 import { parseGroupId, type GroupId, type ReplicaId } from '../../base/brand.js';
 import type { Clock } from '../../base/clock.js';
-import { PEER_CAPABILITY, peerLacks, peerSupports } from '../../base/releases.js';
+import { PEER_CAPABILITY, peerSupports } from '../../base/releases.js';
 import type { Scheduler } from '../../base/scheduler.js';
 import { NO_LIBRARIES } from '../../commands/libraries.js';
 import { mergingIn } from '../../config/conflicts.js';
@@ -28,7 +28,6 @@ import { ClusterAdmission } from './admission/admission.js';
 import { readAdmitted } from './admission/claims.js';
 import { History } from './admission/history.js';
 import { FirstKeyspace } from './legacy/first-keyspace.js';
-import { LapsedPeers } from './legacy/lapsed-peers.js';
 import { ClusterLevel } from './metadata/cluster-level.js';
 import { Floors } from './metadata/floors.js';
 import { Roster } from './members/roster.js';
@@ -115,7 +114,6 @@ export class ControlPlane {
   /** Null without a system group. */
   #floors: Floors | null = null;
   readonly #firstKeyspace: FirstKeyspace;
-  readonly #lapsed = new LapsedPeers();
   readonly #history: History;
   /** The time until which a removal keeps the replica ticking; null if none does. */
   #hurriesUntilMs: number | null = null;
@@ -136,8 +134,7 @@ export class ControlPlane {
     this.health = new PeerHealth({
       self,
       clock: loop.clock,
-      peers: () =>
-        this.cluster.ids.filter((id) => id !== self && peerSupports(this.transport, id, PEER_CAPABILITY.healthReports)),
+      peers: () => this.cluster.ids.filter((id) => id !== self && this.transport.isUp(id)),
       send: (report) => loop.send(HEALTH_GROUP, report),
     });
     this.repair = this.#createRepair(given);
@@ -271,8 +268,7 @@ export class ControlPlane {
     return new SizeReports({
       self,
       accounts: this.accounts,
-      peers: () =>
-        this.cluster.ids.filter((id) => id !== self && peerSupports(transport, id, PEER_CAPABILITY.sizeReports)),
+      peers: () => this.cluster.ids.filter((id) => id !== self && transport.isUp(id)),
       send: (message) => this.#loop.send(SIZES_GROUP, message),
     });
   }
@@ -387,7 +383,6 @@ export class ControlPlane {
       clusterMembership: () => this.cluster.committed,
       firstKeyspace: () => this.#firstKeyspace.member?.memberships.committed.membership ?? null,
       isUp: (replica) => this.transport.isUp(replica),
-      isOlder: (replica) => peerLacks(this.transport, replica, PEER_CAPABILITY.intents),
       links: () => this.transport.status(),
       departure: this.departure,
       onIntents: () => {
@@ -442,10 +437,7 @@ export class ControlPlane {
       heaps: this.#heaps,
       addresses:
         guard === null ? undefined : openExchange({ addresses, admission, declared, links: this.repair.links, guard }),
-      onBootstrap: (message) => {
-        this.#lapsed.onReport(message.from);
-        loop.guarded(() => admission.onBootstrap(message));
-      },
+      onBootstrap: (message) => loop.guarded(() => admission.onBootstrap(message)),
       histories: {
         own: () => this.#history.id,
         onNotice: (peer, id) => loop.guarded(() => admission.onHistory(peer, id)),
@@ -482,7 +474,6 @@ export class ControlPlane {
 
   /** Sees each message of a group before its member does. Returns whether the message is for the control plane. */
   onMessage(from: ReplicaId, name: GroupId, message: EngineMessage): boolean {
-    this.#lapsed.onGroupMessage(from);
     if (this.#history.id === null) this.#loop.guarded(() => this.admission.onCounted(from));
     return this.#tasks?.onMessage(from, name, message) ?? false;
   }
@@ -496,17 +487,6 @@ export class ControlPlane {
     const { firstContact, open } = this.admission;
     if (this.#hurriesUntilMs !== null) return false;
     return open && firstContact.isOver && !this.repair.isBusy && !this.cluster.keepsAbsent;
-  }
-
-  /**
-   * Whether the keyspace may be unable to run before further members are upgraded: only the system group names it here, and
-   * a member does not open that group.
-   */
-  awaitsUpgrade(keyspace: string): boolean {
-    const { storage, topology } = this.#options;
-    // Replicas without a data directory send no bootstrap reports.
-    if (storage.folder === null || !this.cluster.ids.some((id) => this.#lapsed.has(id))) return false;
-    return !topology.keyspaces.some(({ name }) => name === keyspace);
   }
 
   /** The number of regions that have a member. */

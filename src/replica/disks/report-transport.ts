@@ -1,5 +1,4 @@
 import { groupId, type ReplicaId } from '../../base/brand.js';
-import { PEER_CAPABILITY, peerSupports } from '../../base/releases.js';
 import { AMPLE_ROOM } from '../../storage/disk-space.js';
 import type { Envelope, Transport, TransportHandlers } from '../../transport/transport.js';
 import { WrappedTransport } from '../../transport/wrapped.js';
@@ -44,7 +43,7 @@ export class DiskReportTransport extends WrappedTransport {
       },
       onPeerUp: (peer) => {
         this.#rooms.onPeerUp(peer);
-        if (peerSupports(this.inner, peer, PEER_CAPABILITY.diskReports)) this.#sent.set(peer, UNREPORTED);
+        this.#sent.set(peer, UNREPORTED);
         this.report();
         handlers.onPeerUp(peer);
       },

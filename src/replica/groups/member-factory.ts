@@ -1,7 +1,6 @@
 import { parseGroupId, type GroupId, type ReplicaId } from '../../base/brand.js';
 import type { Clock } from '../../base/clock.js';
 import type { KvorumError } from '../../base/errors/error.js';
-import { PEER_CAPABILITY, peerLacks, peerSupports } from '../../base/releases.js';
 import type { Scheduler } from '../../base/scheduler.js';
 import type { Libraries } from '../../commands/libraries.js';
 import type { KeyspaceConfig, LeaderlessKeyspaceConfig, SemisyncKeyspaceConfig } from '../../config/topology.js';
@@ -175,11 +174,7 @@ export class MemberFactory {
       checkpoints: this.#checkpoints,
       agreedTime: this.#agreedTime,
       clusterLevel: this.#host.level,
-      ...(topology.storage.compression !== 'none' && {
-        // While any member runs an older version, this replica may still be downgraded with its data directory.
-        compresses: (members: readonly ReplicaId[]) =>
-          !members.some((id) => peerLacks(transport, id, PEER_CAPABILITY.compression)),
-      }),
+      compresses: topology.storage.compression !== 'none',
       ...(config.placement !== undefined && { rateLimiter: this.#rateLimiter }),
       smallestHeapBytes: () => this.#host.smallestHeapBytes(group),
       libraries: () => this.#host.libraries(),
@@ -187,11 +182,9 @@ export class MemberFactory {
       requiredRevision: group === this.#host.systemGroup ? undefined : () => this.#host.floorOf(config.name),
       scriptReplica: this.#options.scriptReplica,
       backlog: this.#options.backlog,
-      knowsRuns: (peer: ReplicaId) => peerSupports(transport, peer, PEER_CAPABILITY.runSnapshots),
-      canDrain: (peer: ReplicaId) => peerSupports(transport, peer, PEER_CAPABILITY.drains),
+      isUp: (peer: ReplicaId) => transport.isUp(peer),
       // Members without a disk are expected to forget entries and terms.
-      comparesLogs: topology.memory ? undefined : this.#comparesLogs,
-      answersProbes: (peer: ReplicaId) => peerSupports(transport, peer, PEER_CAPABILITY.snapshotProbes),
+      comparesLogs: !topology.memory,
       wake: this.#host.wakerOf(group),
       dueMs: (nowMs: number) => this.#host.dueMs(nowMs),
       keepAlive: () => this.#host.keepAlive(),
@@ -206,12 +199,6 @@ export class MemberFactory {
     };
   }
 
-  readonly #comparesLogs = (peer: ReplicaId): boolean | null => {
-    const { transport } = this.#options;
-    if (peerSupports(transport, peer, PEER_CAPABILITY.termIds)) return true;
-    return peerLacks(transport, peer, PEER_CAPABILITY.termIds) ? false : null;
-  };
-
   /** A view of the cluster time that creates it on first use. */
   readonly #agreedTime: AgreedTime = {
     nowMs: () => this.#clusterTime().confirmedMs(),
@@ -223,9 +210,7 @@ export class MemberFactory {
     latestMs: () => this.#clusterTime().latestMs(),
     check: () => this.#clusterTime().check(),
     knows: (peer) => this.#clusterTime().knows(peer),
-    isDue: (to, hasExpiries) =>
-      peerSupports(this.#options.transport, to, PEER_CAPABILITY.transactions) &&
-      this.#clusterTime().isDue(to, hasExpiries),
+    isDue: (to, hasExpiries) => this.#options.transport.isUp(to) && this.#clusterTime().isDue(to, hasExpiries),
   };
 
   /** True if the group's reads and batches go in rounds with those of other groups. A lone group batches by itself. */
@@ -251,8 +236,6 @@ export class MemberFactory {
       pacer: this.#shares(config) ? this.#pacer : undefined,
       readRounds: this.#shares(config) ? this.#host.readRounds : undefined,
       uncountedTicks: () => this.#host.ticks.uncounted,
-      reportsProgress: (peer) => peerSupports(transport, peer, PEER_CAPABILITY.progressReports),
-      assumesPromises: (peer) => peerLacks(transport, peer, PEER_CAPABILITY.leasePromises),
       folderOf: (peer) => transport.folderOf(peer),
       boundFoldersOf: (peer) => this.#host.boundFoldersOf(peer),
       onFailedAfterNotice: (error) => this.#host.onFailedAfterNotice(error),
@@ -266,14 +249,13 @@ export class MemberFactory {
     config: SemisyncKeyspaceConfig,
     { isFounder = false, isUnformed = false, membership, rejoin }: MemberStart,
   ): SemisyncMember {
-    const { engineLimits, onApplied, onDiscarded, prng, storage, topology, transport } = this.#options;
+    const { engineLimits, onApplied, onDiscarded, prng, storage, topology } = this.#options;
     return new SemisyncMember({
       membership,
       rejoin,
       isUnformed,
       isFounder,
       isPlaced: config.placement !== undefined,
-      isOld: (peer) => peerLacks(transport, peer, PEER_CAPABILITY.semisyncMembers),
       writeQuorum: config.writeQuorum,
       store: storage.checkpoint(group),
       lostWrites: storage.lostWrites,
@@ -331,16 +313,7 @@ export class MemberFactory {
     config: LeaderlessKeyspaceConfig,
     { comes = false, membership, salvaged }: MemberStart,
   ): LeaderlessMember {
-    const {
-      leaderlessLimits,
-      onDelivered,
-      onExecuted,
-      prng,
-      quiesces = true,
-      storage,
-      topology,
-      transport,
-    } = this.#options;
+    const { leaderlessLimits, onDelivered, onExecuted, prng, quiesces = true, storage, topology } = this.#options;
     const identity = storage.beginWriting();
     return new LeaderlessMember({
       engine: config.engine,
@@ -352,8 +325,7 @@ export class MemberFactory {
       store: storage.checkpoint(group, 'none'),
       time: this.#clusterTime(),
       rounds: (this.#rounds ??= new GossipRounds(topology.timing.gossipMs, prng.fork('gossip'))),
-      takesClockReports: (peer) => peerSupports(transport, peer, PEER_CAPABILITY.leaderlessQuiescence),
-      quiescesWith: quiesces ? (peer) => peerSupports(transport, peer, PEER_CAPABILITY.leaderlessQuiescence) : null,
+      quiesces,
       state: stateOptions(config),
       protocol: {
         ...protocolOptions(topology, prng.fork(group), leaderlessLimits),

@@ -1,6 +1,6 @@
 import type { ReplicaId } from '../../base/brand.js';
-import { PEER_CAPABILITY, peerSupports, type PeerVersions } from '../../base/releases.js';
 import type { Regions } from '../../engines/regions.js';
+import type { Transport } from '../../transport/transport.js';
 
 export interface KnownRegions {
   readonly spansRegions: boolean;
@@ -10,9 +10,9 @@ export interface KnownRegions {
 /** The region layout for the engines, which follows the cluster's members. */
 export class EngineRegions implements Regions {
   readonly #known: KnownRegions;
-  readonly #transport: PeerVersions;
+  readonly #transport: Pick<Transport, 'isUp'>;
 
-  constructor(known: KnownRegions, transport: PeerVersions) {
+  constructor(known: KnownRegions, transport: Pick<Transport, 'isUp'>) {
     this.#known = known;
     this.#transport = transport;
   }
@@ -26,6 +26,6 @@ export class EngineRegions implements Regions {
   }
 
   relays(member: ReplicaId): boolean {
-    return !this.isSingle && peerSupports(this.#transport, member, PEER_CAPABILITY.relays);
+    return !this.isSingle && this.#transport.isUp(member);
   }
 }

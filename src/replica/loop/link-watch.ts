@@ -1,5 +1,4 @@
 import type { GroupId, ReplicaId } from '../../base/brand.js';
-import { PEER_CAPABILITY, peerSupports } from '../../base/releases.js';
 import type { Topology } from '../../config/topology.js';
 import type { Transport } from '../../transport/transport.js';
 import type { GroupMember } from '../groups/group-member.js';
@@ -22,7 +21,7 @@ const IDLE_MS_MAX = 1000;
 const IDLE_PINGS_MISSED = 3;
 
 export interface LinkWatchOptions {
-  readonly transport: Pick<Transport, 'ping' | 'received' | 'status' | 'versionOf'>;
+  readonly transport: Pick<Transport, 'ping' | 'received' | 'status' | 'isUp'>;
   readonly members: ReadonlyMap<GroupId, GroupMember>;
   /** Some of the peers with which an active group exchanges heartbeats. */
   readonly heartbeatPeers?: () => readonly ReplicaId[];
@@ -166,8 +165,8 @@ export class LinkWatch {
       return watched;
     });
     this.#saysBusy = false;
-    // An older peer always watches closely, and a disconnected peer may be an older one.
-    if (this.#watched.some(({ peer }) => !peerSupports(transport, peer, PEER_CAPABILITY.busyPings))) this.onPeerBusy();
+    // A disconnected peer cannot say that it is busy, and may watch closely once it is back.
+    if (this.#watched.some(({ peer }) => !transport.isUp(peer))) this.onPeerBusy();
   }
 
   #judge(watched: Watched, ticks: number): void {

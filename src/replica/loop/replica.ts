@@ -2,7 +2,6 @@ import type { GroupId, ReplicaId } from '../../base/brand.js';
 import { assert, assertDefined } from '../../base/assert.js';
 import { systemClock, type Clock } from '../../base/clock.js';
 import { KvorumError, toKvorumError } from '../../base/errors/error.js';
-import { PEER_CAPABILITY, peerSupports } from '../../base/releases.js';
 import { systemScheduler, type Scheduler } from '../../base/scheduler.js';
 import { limitsOf } from '../../commands/budget.js';
 import {
@@ -247,10 +246,6 @@ export class Replica implements ReplicaView {
     return this.#control.merges(keyspace);
   }
 
-  awaitsUpgrade(keyspace: string): boolean {
-    return this.#control.awaitsUpgrade(keyspace);
-  }
-
   #createTurns({ storage }: ReplicaOptions): Turns {
     return new Turns({
       members: this.members,
@@ -313,7 +308,7 @@ export class Replica implements ReplicaView {
       clock: this.#clock,
       prng,
       timeoutMs: topology.timing.electionTimeoutMs[0] / 2,
-      canAsk: (peer) => peerSupports(transport, peer, PEER_CAPABILITY.readRounds),
+      isUp: (peer) => transport.isUp(peer),
       nameFor: (peer, group) => this.#control.nameFor(peer, group),
       memberNamed: (name, peer) => {
         const member = this.#control.activeMemberNamed(name, peer);
@@ -366,9 +361,7 @@ export class Replica implements ReplicaView {
       requestTimeoutMs: topology.timing.requestTimeoutMs,
       sessionWaitMs: topology.session.waitMs,
       leaderWaitMs: leaderWaitMsOf(topology.timing),
-      canAsk: (peer) => peerSupports(transport, peer, PEER_CAPABILITY.forwarding),
-      runsCalls: (peer) => peerSupports(transport, peer, PEER_CAPABILITY.readCalls),
-      canPoll: (peer) => peerSupports(transport, peer, PEER_CAPABILITY.keyPolls),
+      isUp: (peer) => transport.isUp(peer),
       send: (group, message) => {
         this.#outbox.addNamed(group, message);
         this.#turns.wake();

@@ -1,4 +1,4 @@
-import { parseGroupId, type GroupId, type ReplicaId } from '../../base/brand.js';
+import { parseGroupId, type GroupId } from '../../base/brand.js';
 import { KvorumError } from '../../base/errors/error.js';
 import { systemScheduler, type Scheduler } from '../../base/scheduler.js';
 import { plainRuleOf } from '../../config/conflicts.js';
@@ -27,8 +27,6 @@ export interface GroupKeyspacesOptions {
   readonly replica: ReplicaView;
   readonly replicas: readonly ReplicaInfo[];
   readonly scheduler?: Scheduler;
-  /** Finds one of `members` that runs an older version, if there is any. */
-  older(members: readonly ReplicaId[]): ReplicaId | undefined;
   /** Whether the replica is shutting down and refuses new requests. */
   draining(): boolean;
   /** The error for requests before this replica has joined an existing cluster; null for a founder. */
@@ -69,7 +67,6 @@ export class GroupKeyspaces {
       consistency: config.reads,
       replicas: this.#options.replicas,
       addressesOf: (id) => replica.addresses.of(id),
-      older: (members) => this.#options.older(members),
       scheduler: scheduler ?? systemScheduler,
       transferTimeoutMs: 2 * topology.timing.electionTimeoutMs[1],
       notJoined: () => (replica.declared?.isWaiting(group) === true ? null : this.#options.notJoined()),
@@ -101,7 +98,6 @@ export class GroupKeyspaces {
       consistency: config.reads,
       replicas: this.#options.replicas,
       addressesOf: (id) => replica.addresses.of(id),
-      older: (members) => this.#options.older(members),
       unformed: () => this.#unformed(group),
       draining: () => this.#options.draining(),
       failure: () => this.#failureOf(member),

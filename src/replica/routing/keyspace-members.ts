@@ -1,7 +1,6 @@
 /** Routes a membership request: to the reconciler, or, if it names one of several keyspaces, straight to that keyspace. */
 import { systemClock } from '../../base/clock.js';
 import { KvorumError, toKvorumError } from '../../base/errors/error.js';
-import { PEER_CAPABILITY, versionLacks } from '../../base/releases.js';
 import type { KeyspaceOutcome, MemberRequest, MemberStep } from '../member-control.js';
 import type { Keyspace, MembershipRequest, Router } from '../router.js';
 import { changeMembership } from './keyspace-admin.js';
@@ -14,7 +13,7 @@ const STEPS: Readonly<Record<MembershipRequest['op'], MemberStep>> = {
 
 /** As MemberControl.change. `only` limits the change to one raft keyspace. */
 export async function changeMembers(
-  router: Pick<Router, 'keyspaces' | 'links' | 'system'>,
+  router: Pick<Router, 'keyspaces' | 'system'>,
   request: MemberRequest,
   timeoutMs: number | null,
   only?: Keyspace,
@@ -23,19 +22,11 @@ export async function changeMembers(
   const able = keyspaces.filter(({ can, partitions }) => can.membership && partitions?.arePlaced !== true);
   if (only === undefined ? system === undefined && able.length === 0 : !able.includes(only))
     throw unsupported(only === undefined ? keyspaces : [only]);
-  // Replicas of 0.1 have no system group, which may then lack the majority to record an intent.
-  const members = router
-    .links()
-    .some(({ connected, version }) => connected && versionLacks(version, PEER_CAPABILITY.systemGroup))
-    ? undefined
-    : system?.members;
+  const members = system?.members;
   const isWhole = only === undefined || (able.length === 1 && system?.isCreated(only.name) !== true);
   if (members !== undefined && isWhole) return await members.change(request, timeoutMs);
   if (timeoutMs === null || (request.op === 'add' && request.replaces !== undefined))
-    throw new KvorumError(
-      'unsupported_operation',
-      '"detach" and "replaces" apply to all keyspaces, and need replicas newer than 0.1',
-    );
+    throw new KvorumError('unsupported_operation', '"detach" and "replaces" apply to all keyspaces');
   const held = keyspaces.find(
     ({ name }) => request.op === 'remove' && (system?.placement.heldBy(request.id, name) ?? 0) > 0,
   );

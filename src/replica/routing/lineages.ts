@@ -1,10 +1,7 @@
-import type { ReplicaId } from '../../base/brand.js';
 import { parseDatabaseName } from '../../base/databases.js';
-import { PEER_CAPABILITY, peerLacks } from '../../base/releases.js';
 import type { Layout } from '../../base/layout.js';
 import { backgroundScheduler, type Scheduler } from '../../base/scheduler.js';
 import type { KeyspaceConfig, Topology } from '../../config/topology.js';
-import type { Transport } from '../../transport/transport.js';
 import type { Lineage } from '../router.js';
 import { readIdentity, readRecoveries, type ClusterRecovery } from '../control/founding/cluster-identity.js';
 import { isDamage } from '../damage-errors.js';
@@ -14,8 +11,7 @@ import type { ReplicaView } from './replica-view.js';
 
 export interface LineagesOptions {
   readonly topology: Pick<Topology, 'keyspaces' | 'session'>;
-  readonly replica: Pick<ReplicaView, 'cluster' | 'self' | 'system'>;
-  readonly transport: Pick<Transport, 'isUp' | 'versionOf'>;
+  readonly replica: Pick<ReplicaView, 'system'>;
   readonly scheduler?: Scheduler;
 }
 
@@ -24,11 +20,6 @@ export class Lineages {
   readonly #options: LineagesOptions;
   /** The trackers, with the names and creations of their keyspaces. A recreated name has two trackers until the next `follow`. */
   readonly #trackers = new Map<LineageTracker, { readonly name: string; readonly created: number }>();
-  /**
-   * Replicas that spoke an older protocol when they were last seen connected. One that is down may come back unchanged.
-   */
-  readonly #older = new Set<ReplicaId>();
-
   /** Whether the replica started with an empty log of the system group. */
   readonly #isNew: boolean;
   /** The cluster's identity as last read; undefined before the first read. */
@@ -46,11 +37,7 @@ export class Lineages {
    * cluster, and any cluster would accept them.
    */
   get awaitsIdentity(): boolean {
-    return (
-      this.#isNew &&
-      [...this.#trackers.keys()].some(({ history }) => history.cluster === null) &&
-      !this.#hasOlderPeers()
-    );
+    return this.#isNew && [...this.#trackers.keys()].some(({ history }) => history.cluster === null);
   }
 
   /** Creates the lineage tracker of a keyspace that the replica begins to serve. */
@@ -62,7 +49,6 @@ export class Lineages {
       scheduler,
       waitMs: topology.session.waitMs,
       hasIdentity: replica.system !== null,
-      hasOlderPeers: () => this.#hasOlderPeers(),
     });
     this.#trackers.set(tracker, { name, created: creationOf(this.#recordOf(name)) });
     return tracker;
@@ -117,16 +103,6 @@ export class Lineages {
       isSplit: record?.isSplit === true,
       forcedEpochs: record?.forcedEpochs,
     };
-  }
-
-  #hasOlderPeers(): boolean {
-    const { replica, transport } = this.#options;
-    const peers = replica.cluster.ids.filter((id) => id !== replica.self);
-    for (const id of peers.filter((peer) => transport.isUp(peer))) {
-      if (peerLacks(transport, id, PEER_CAPABILITY.positions)) this.#older.add(id);
-      else this.#older.delete(id);
-    }
-    return peers.some((id) => this.#older.has(id));
   }
 }
 

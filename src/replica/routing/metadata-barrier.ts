@@ -19,8 +19,7 @@ export interface MetadataBarrierOptions {
   readonly forwarder: Pick<Forwarder, 'askOne'>;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly scheduler: Pick<Scheduler, 'every'>;
-  /** Whether the replica is connected, and its peer protocol is recent enough. */
-  isCurrent(replica: ReplicaId): boolean;
+  isUp(replica: ReplicaId): boolean;
 }
 
 /**
@@ -68,11 +67,11 @@ export class MetadataBarrier {
         });
       // A disconnected replica may still reach the leader, so it gets the time to learn of the change from a heartbeat.
       const stop = scheduler.every(2 * topology.timing.heartbeatMs, () => {
-        if (!this.#options.isCurrent(replica)) end(true);
+        if (!this.#options.isUp(replica)) end(true);
         else if (clock.monotonicMs() >= untilMs) end(false);
         else ask(); // The request may have been lost with a link.
       });
-      if (this.#options.isCurrent(replica)) ask();
+      if (this.#options.isUp(replica)) ask();
     });
   }
 }

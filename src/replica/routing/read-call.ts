@@ -2,7 +2,7 @@
  * Read-only commands and scripts on a keyspace that is partitioned, or under repair.
  *
  * A call whose keys are in one partition runs on a replica that holds that partition. The call runs here, on keys
- * fetched from other replicas, only if it names several partitions or the holder lacks `PEER_CAPABILITY.readCalls`.
+ * fetched from other replicas, only if it names several partitions.
  *
  * Invariant: a reply never rests on a key that was not fetched. A run that touches such a key is discarded, and all
  * keys are fetched again, so that the final run sees one state of each partition.

@@ -2,7 +2,7 @@ import { randomUUID } from 'node:crypto';
 import type { ReplicaId } from '../../base/brand.js';
 import { systemClock, type Clock } from '../../base/clock.js';
 import { KvorumError } from '../../base/errors/error.js';
-import { PEER_CAPABILITY, peerLacks, peerSupports } from '../../base/releases.js';
+import { PEER_CAPABILITY, peerLacks } from '../../base/releases.js';
 import { systemScheduler, type Scheduler } from '../../base/scheduler.js';
 import { NO_LIBRARIES } from '../../commands/libraries.js';
 import { plainRuleOf } from '../../config/conflicts.js';
@@ -70,7 +70,6 @@ export class ReplicaKeyspaces {
       replica,
       replicas: options.replicas,
       ...(scheduler && { scheduler }),
-      older: (members) => members.find((id) => peerLacks(transport, id, PEER_CAPABILITY.transactions)),
       draining: () => options.draining(),
       notJoined: () => this.#notJoined(),
       admissionError: () => this.admissionError(),
@@ -82,8 +81,7 @@ export class ReplicaKeyspaces {
       refusesWrites: (group) => this.table.refusesWrites(group),
       isCatchingUp: () => this.#isCatchingUp(),
       probes: (peer) =>
-        peerSupports(transport, peer, PEER_CAPABILITY.catchUpProbes) &&
-        replica.system?.records.some(({ config }) => config.placement !== undefined) === true,
+        transport.isUp(peer) && replica.system?.records.some(({ config }) => config.placement !== undefined) === true,
     });
     this.lineages = new Lineages(options);
     this.table = new KeyspaceTable({
@@ -95,7 +93,6 @@ export class ReplicaKeyspaces {
       level: () => replica.level.current,
       nowMs: () => replica.time.expiryMs(0),
       libraries: () => replica.system?.libraries.current ?? NO_LIBRARIES,
-      canAsk: (id) => !peerLacks(transport, id, PEER_CAPABILITY.partitionLeaders),
       remote: (config, group) => {
         const { engine, reads } = config;
         return new RemotePartition({
@@ -149,14 +146,15 @@ export class ReplicaKeyspaces {
 
   #followSystem(group: SystemGroup, store: Keyspace, forwarder: Forwarder): SystemControl {
     const { clock, mintClientId, replica, scheduler, topology, transport } = this.#options;
-    const isCurrent = (id: ReplicaId, capability = PEER_CAPABILITY.systemGroup): boolean =>
-      peerSupports(transport, id, capability);
+    const isUp = (id: ReplicaId): boolean => transport.isUp(id);
+    const older = (): readonly ReplicaId[] =>
+      replica.cluster.ids.filter((id) => peerLacks(transport, id, PEER_CAPABILITY.revisionFloors));
     const barrier = new MetadataBarrier({
       topology,
       replica,
       store,
       forwarder,
-      isCurrent,
+      isUp,
       clock: clock ?? systemClock,
       scheduler: scheduler ?? systemScheduler,
     });
@@ -167,25 +165,20 @@ export class ReplicaKeyspaces {
       store,
       awaitPropagation: () => barrier.wait(),
       cachedAtPeers: (hashes, minRevision) => {
-        const peers = replica.cluster.ids.filter(
-          (id) => id !== replica.self && isCurrent(id, PEER_CAPABILITY.readCalls),
-        );
+        const peers = replica.cluster.ids.filter((id) => id !== replica.self && isUp(id));
         return cachedAtPeers(forwarder, peers, hashes, minRevision);
       },
       keyspace: (name) => this.keyspace(name),
       knownRevision: (name) => knownRevisionOf(this.keyspace(name)),
-      isCurrent,
+      isUp,
+      older,
       ...(clock && { clock }),
       ...(scheduler && { scheduler }),
       ...(mintClientId && { mintClientId }),
     });
     // A cluster that gets its system group late keeps the history id that it had without one.
     const mint = (): string => replica.admission.history.id ?? identityFrom((mintClientId ?? randomUUID)());
-    const identity = new IdentityProposer(
-      group.member,
-      mint,
-      () => !replica.cluster.ids.some((id) => peerLacks(transport, id, PEER_CAPABILITY.revisionFloors)),
-    );
+    const identity = new IdentityProposer(group.member, mint, () => older().length === 0);
     control.bounds.follow();
     group.onApplied = () => {
       control.scripts.follow();

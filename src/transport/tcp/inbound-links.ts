@@ -1,6 +1,5 @@
 import { assertDefined } from '../../base/assert.js';
 import type { ReplicaId } from '../../base/brand.js';
-import { PEER_CAPABILITY, versionSupports } from '../../base/releases.js';
 import { decodeFrame, encodeBlocked, encodeFrames, encodePong, type DecodedFrame } from '../../wire/codec.js';
 import {
   admissionText,
@@ -9,6 +8,7 @@ import {
   encodeAnswer,
   judgeHello,
   NO_LEVELS,
+  VERSION_INQUIRY,
   type Admission,
   type Credentials,
   type FeatureLevels,
@@ -39,7 +39,6 @@ const UNIDENTIFIED = {
   folder: null,
   address: null,
   levels: NO_LEVELS,
-  version: 0,
   held: null,
 } as const;
 
@@ -53,7 +52,6 @@ interface Inbound {
   /** The address that the peer's own topology names. */
   address: string | null;
   levels: FeatureLevels;
-  version: number;
   /** Value of `receivedBytes` that the last pong acknowledged. */
   acknowledgedBytes: number;
   /** Cancels the pong that ends the last Blocked notice. */
@@ -126,15 +124,13 @@ export class InboundLinks {
     return true;
   }
 
-  /** Sends a Blocked notice with its keep-alives (blocked-peer.ts). An older peer gets a pong, which keeps its link. */
+  /** Sends a Blocked notice with its keep-alives (blocked-peer.ts). */
   reportBlocked(peer: ReplicaId, notice: BlockNotice, keepAlives: readonly Envelope[], sendsPulses: boolean): void {
     const inbound = this.byPeer.get(peer);
     if (inbound === undefined || inbound.connection.stream.queuedBytes > 0) return;
-    if (!versionSupports(inbound.version, PEER_CAPABILITY.blockedNotices)) return void this.pong(inbound);
     const { stream } = inbound.connection;
     // A TLS stream takes no further notice during this block, so without pulses one has to cover all of it.
-    const hasPulses = sendsPulses && versionSupports(inbound.version, PEER_CAPABILITY.pulses);
-    const silenceMs = hasPulses ? FIRST_PULSE_MS + notice.intervalMs : Infinity;
+    const silenceMs = sendsPulses ? FIRST_PULSE_MS + notice.intervalMs : Infinity;
     const repeatMs = Math.min(notice.repeatMs, stream.certificate === undefined ? PAUSE_MS_MAX : silenceMs);
     const messages = keepAlives.length === 0 ? [] : encodeFrames(keepAlives).buffers;
     stream.write([encodeBlocked({ ...notice, repeatMs }), ...messages]);
@@ -241,7 +237,6 @@ export class InboundLinks {
       inbound.held = [];
     } else return connection.close('replaced', 'the tunnel that this connection continues is closed');
     inbound.peer = peer;
-    inbound.version = answer.version;
     inbound.startNumber = hello.startNumber;
     inbound.folder = hello.folder;
     inbound.address = hello.address ?? null;
@@ -265,7 +260,7 @@ export class InboundLinks {
       handlers.admits(hello.from, hello.folder) !== null;
     const wrong = isRemoved ? null : this.context.certificateProblem(stream, hello.from, hello.address);
     if (wrong !== null) return { ...refusal, code: WRONG_CERTIFICATE, text: `${from} refuses ${hello.from}: ${wrong}` };
-    const credentials = credentialsIn(hello, identity);
+    const credentials = credentialsIn(hello);
     let isJudged = false;
     const answer = judgeHello(hello, identity, () => {
       isJudged = true;
@@ -309,16 +304,20 @@ export class InboundLinks {
     return handlers.admits(from, folder, credentials);
   }
 
-  /** Refuses a handshake, and counts that under the claimed peer if it is a known one. */
+  /** Refuses a handshake. The refusal of a version inquiry is its answer, and so is no fault. */
   private refuse(inbound: Inbound, hello: Hello, code: string, text: string, frame: Buffer): void {
+    if (hello.to !== VERSION_INQUIRY) this.reportRefusal(inbound, hello, code, text);
+    inbound.connection.stream.write([frame]);
+    void inbound.connection.finish(this.context.scheduler, 'refused', text);
+  }
+
+  /** Logs a refusal, and counts it under the claimed peer if that is a known one. */
+  private reportRefusal({ remote }: Inbound, hello: Hello, code: string, text: string): void {
     const known = this.context.isPeer(hello.from);
     const counters = known ? this.countersOf(hello.from as ReplicaId) : this.unidentified;
     counters.closed(code, text);
-    const { remote } = inbound;
     const fields = { from: hello.from, fromCluster: hello.cluster, to: hello.to, remote, detail: text };
     this.context.log.warn('peer_refused', known ? hello.from : 'unknown', code, fields);
-    inbound.connection.stream.write([frame]);
-    void inbound.connection.finish(this.context.scheduler, 'refused', text);
   }
 
   private onPeerFrame(inbound: Inbound, peer: ReplicaId, body: Buffer, ownsBody: boolean): void {

@@ -3,7 +3,7 @@ import type { ReplicaId } from '../../base/brand.js';
 import { systemClock } from '../../base/clock.js';
 import { LIMITS } from '../../base/limits.js';
 import type { Prng } from '../../base/prng.js';
-import { PEER_CAPABILITY, PROTOCOL_VERSIONS, versionSupports } from '../../base/releases.js';
+import { PROTOCOL_VERSIONS } from '../../base/releases.js';
 import { systemScheduler, type Scheduler } from '../../base/scheduler.js';
 import { formatAddress, parseAddress } from '../../config/address.js';
 import { identityProblem } from '../../tls/identity.js';
@@ -267,7 +267,7 @@ class TcpLinks implements TcpTransport {
 
   private carrierTo(peer: ReplicaId): Carrier | null {
     const link = this.outbound.get(peer);
-    return link?.isDirect === true && versionSupports(link.version, PEER_CAPABILITY.tunnels) ? link : null;
+    return link?.isDirect === true ? link : null;
   }
 
   /** Answers on the direct connection first, so that a peer whose link works does not leave it. */

@@ -1,7 +1,6 @@
 import type { AddressStatement } from '../../base/addresses.js';
 import { assert } from '../../base/assert.js';
 import type { ReplicaId } from '../../base/brand.js';
-import { PEER_CAPABILITY, versionSupports } from '../../base/releases.js';
 import { formatAddress } from '../../config/address.js';
 import {
   decodeFrame,
@@ -14,7 +13,6 @@ import {
   type EncodedFrames,
   type WireFormation,
   isSupportedIn,
-  withoutCompression,
 } from '../../wire/codec.js';
 import {
   admissionText,
@@ -25,6 +23,7 @@ import {
   helloOf,
   NO_LEVELS,
   judgeAcceptance,
+  olderPeerText,
   type HelloAnswer,
 } from '../../wire/handshake.js';
 import { FRAME_BODY_BYTES_MAX, NONCE_BYTES } from '../../wire/protocol.js';
@@ -205,15 +204,14 @@ export class OutboundLink {
   sendStatements(again = false): void {
     this.sendHistory();
     const statements = this.context.handlers.addresses?.statements();
-    if (statements === undefined || !this.isUp || !versionSupports(this.version, PEER_CAPABILITY.addresses)) return;
+    if (statements === undefined || !this.isUp) return;
     if ((again || statements !== this.stated) && this.sendFrame(encodeStatements(statements))) this.stated = statements;
   }
 
   private sendHistory(): void {
     const history = this.context.handlers.histories?.own() ?? null;
     if (history === null || history === this.statedHistory || !this.isUp) return;
-    if (!versionSupports(this.version, PEER_CAPABILITY.histories) || this.sendFrame(encodeHistory(history)))
-      this.statedHistory = history;
+    if (this.sendFrame(encodeHistory(history))) this.statedHistory = history;
   }
 
   sendFrame(frame: Buffer): boolean {
@@ -372,16 +370,19 @@ export class OutboundLink {
     if (connection === this.trial) return this.onTrialAnswer(connection, answer);
     const { handlers, identity } = this.context;
     if (answer.outcome === 'refused') {
-      connection.close(answer.code, answer.text);
+      // An older peer's own text names only protocol versions, and gives no advice.
+      const isOlder = answer.code === 'wrong_version' && answer.versions.max < identity.versions.min;
+      const text = isOlder ? olderPeerText(answer, identity.self) : answer.text;
+      connection.close(answer.code, text);
       // A clone must not form a quorum with a peer that is cut off from the original.
       this.isDisputed = answer.code === 'duplicate_replica' && !this.everUp && handlers.addresses !== undefined;
       if (this.isDisputed) this.context.onDisputed();
       if (PASSING_REFUSALS.has(answer.code) || LASTING_REFUSALS.has(answer.code))
-        handlers.onRefused(this.peer.id, answer.code, answer.text);
+        handlers.onRefused(this.peer.id, answer.code, text);
       return;
     }
     if (this.context.isDisputed(this.peer.id)) return connection.close('duplicate_replica', DISPUTED);
-    const credentials = credentialsIn(answer, identity);
+    const credentials = credentialsIn(answer);
     const wrong = judgeAcceptance(answer, identity, this.peer.id, (peer, folder) => {
       const refusal = handlers.admits(peer, folder, credentials);
       handlers.onHandshake?.(this.peer.id, folder, credentials, answer.startNumber);
@@ -519,15 +520,11 @@ export class OutboundLink {
     }
   }
 
-  /** Sends to a peer of an older version only the messages that it knows, in the form that it knows. */
+  /** Sends to a peer of an older version only the messages that it knows. */
   private sendSupported(envelopes: readonly Envelope[]): boolean {
-    const supported = envelopes
-      .map(({ group, message }) => ({ group, message: withoutCompression(message) }))
-      .filter((envelope) => isSupportedIn(this.version, envelope));
-    if (supported.length < envelopes.length) {
-      this.counters.count('too_new');
-      this.context.log.warn('peer_message_dropped', this.peer.id, 'too_new', { version: this.version });
-    }
+    const supported = envelopes.filter((envelope) => isSupportedIn(this.version, envelope));
+    this.counters.count('too_new');
+    this.context.log.warn('peer_message_dropped', this.peer.id, 'too_new', { version: this.version });
     return supported.length === 0 ? false : this.send(supported);
   }
 

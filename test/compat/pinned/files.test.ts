@@ -25,6 +25,15 @@ function unpacked(t: Test, release: string): string {
   return folder;
 }
 
+/** The recorded messages by name, without the one whose field `promises_lease` only 0.4 sent. */
+function messagesOf(t: Test, release: string): Record<string, string> {
+  const { heartbeatResponse: _, ...recorded } = readJson(unpacked(t, release), 'messages.json') as Record<
+    string,
+    string
+  >;
+  return recorded;
+}
+
 function readJson(folder: string, name: string): unknown {
   return JSON.parse(readFileSync(join(folder, name), 'utf8'));
 }
@@ -47,13 +56,13 @@ async function singleReplica(t: Test, folder: string): Promise<TestCluster> {
 
 t.test('the last release has an archive', async (t) => {
   t.ok(archivedReleases().includes(RELEASES.at(-1) ?? ''), 'record it as CONTRIBUTING.md describes');
-  const recorded = Object.keys(readJson(unpacked(t, RELEASES.at(-1) ?? ''), 'messages.json') as object);
+  const recorded = Object.keys(messagesOf(t, RELEASES.at(-1) ?? ''));
   t.strictSame(recorded.sort(), SAMPLES.map(({ name }) => name).sort(), 'it holds every sample of messages.ts');
 });
 
 for (const release of archivedReleases()) {
   t.test(`${release}: each message is read and written as recorded`, async (t) => {
-    const recorded = readJson(unpacked(t, release), 'messages.json') as Record<string, string>;
+    const recorded = messagesOf(t, release);
     for (const [name, hex] of Object.entries(recorded)) {
       const sample = SAMPLES.find((each) => each.name === name);
       const decoded = sample?.decode(build, Buffer.from(hex, 'hex'));

@@ -74,7 +74,6 @@ const MESSAGES: Readonly<Record<string, readonly [fields: object, group?: string
   digestVerdict: [{ id: 7, index: 300, majority: ['n1', 'n3'], differing: ['n2'] }],
   replayRequest: [{ index: 300, term: 7 }],
   replayResponse: [{ index: 300, term: 7, results: payload }],
-  heartbeatResponse: [{ term: 7, readRound: 9, promisesLease: true }],
   promiseResponse: [{ term: 194, ask: false, granted: true, tail }],
   'heartbeatResponse with the length of its promise': [{ term: 7, readRound: 9, promiseMs: 1500 }],
   keyUses: [{ hashes: nonce }],

@@ -188,17 +188,6 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     edits: [edit('replica/groups/leaderless/transfers', 'if (this.finishing)', 'if (false)')],
   },
   {
-    name: 'partition-watched-beside-an-old-release',
-    title: 'beside a replica of release 0.2, the event ids of one partition lack the partition count',
-    rule: 'none',
-    plan: 'test/regressions/partition-watched-beside-an-old-release.json',
-    by: ['true-refusal', 'watch-complete', 'watch-own-keys'],
-    edits: [
-      edit('replica/streams/watch/keyspace-watch', 'paddedId(marks, this.#lineage.partitions)', 'marks'),
-      edit('replica/streams/watch/start', 'named === undefined && mayBeOfParent(id, keyspace, partition)', 'false'),
-    ],
-  },
-  {
     name: 'rebalanced-while-split',
     title: 'a rebalance plans moves for the partitions of a keyspace that is being split',
     rule: 'none',

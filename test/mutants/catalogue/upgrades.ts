@@ -13,7 +13,7 @@ export const UPGRADE_MUTANTS: readonly Mutant[] = [
   })),
   {
     name: 'level-rises-early',
-    title: 'the feature level rises while a replica of an older release is down',
+    title: 'the feature level rises while a replica of the previous release is down',
     rule: 'none',
     mixed: true,
     by: ['level-supported'],
@@ -22,29 +22,6 @@ export const UPGRADE_MUTANTS: readonly Mutant[] = [
         file: 'src/replica/control/metadata/cluster-level.js',
         find: 'role() !== null && others.every((id) => connected.includes(id))',
         replace: 'role() !== null',
-      },
-    ],
-  },
-  {
-    name: 'change-set-for-old-release',
-    title: 'a change set is logged at a feature level that lacks the format',
-    rule: 'none',
-    mixed: true,
-    engine: 'raft',
-    by: ['readable-by-release'],
-    edits: [{ file: 'src/replica/groups/execution/effects.js', find: 'level < CHANGE_SET_LEVEL', replace: 'false' }],
-  },
-  {
-    name: 'runs-sent-to-old-release',
-    title: 'a snapshot is sent as sorted runs to a replica that reads only pairs',
-    rule: 'none',
-    mixed: true,
-    by: ['readable-by-release'],
-    edits: [
-      {
-        file: 'src/replica/groups/member-factory.js',
-        find: 'peerSupports(transport, peer, PEER_CAPABILITY.runSnapshots)',
-        replace: 'true',
       },
     ],
   },

@@ -5,7 +5,7 @@ import { accessWith, USERS } from '../../fixtures/users.js';
 import * as fc from '../../fixtures/fast-check.js';
 
 t.test('a bucket holds what one second refills', async (t) => {
-  const quota = new Quota({ requestsPerSecond: 10, bytesPerSecond: null, connections: null }, 'x');
+  const quota = new Quota({ requestsPerSecond: 10, bytesPerSecond: null, connections: null });
   const burst = Array.from({ length: 11 }, () => quota.request('a', 0));
   t.strictSame(burst, [0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0], 'one more, as the last is taken while there is anything');
   t.equal(quota.request('a', 0), 100);
@@ -16,7 +16,7 @@ t.test('a bucket holds what one second refills', async (t) => {
 });
 
 t.test('bytes are paid for afterwards', async (t) => {
-  const quota = new Quota({ requestsPerSecond: null, bytesPerSecond: 1000, connections: null }, 'x');
+  const quota = new Quota({ requestsPerSecond: null, bytesPerSecond: 1000, connections: null });
   t.equal(quota.request('a', 0), 0);
   quota.transferred('a', 5000, 0);
   t.equal(quota.request('a', 0), 4000);
@@ -29,7 +29,7 @@ t.test('no client gets more than its share, however it asks', async () => {
       fc.array(fc.integer({ min: 0, max: 300 }), { maxLength: 200 }),
       fc.integer({ min: 1, max: 50 }),
       (pauses, rate) => {
-        const quota = new Quota({ requestsPerSecond: rate, bytesPerSecond: null, connections: null }, 'x');
+        const quota = new Quota({ requestsPerSecond: rate, bytesPerSecond: null, connections: null });
         let nowMs = 0;
         let served = 0;
         for (const pauseMs of pauses) {
@@ -58,7 +58,7 @@ t.test('memory is bounded: those without a bucket of their own share one', async
 });
 
 t.test('connections are counted by address', async (t) => {
-  const quota = new Quota({ requestsPerSecond: null, bytesPerSecond: null, connections: 2 }, 'x');
+  const quota = new Quota({ requestsPerSecond: null, bytesPerSecond: null, connections: 2 });
   t.strictSame(['::1', '::2', '::3', '10.0.0.1'].map((address) => quota.connected(address)), [true, true, false, true]); // prettier-ignore
   quota.disconnected('::1');
   t.ok(quota.connected('::3'));

@@ -12,20 +12,14 @@ import { accessWith, basic, PASSWORD, USERS } from '../../fixtures/users.js';
 const NOTHING = { requestsPerSecond: null, bytesPerSecond: null, connections: null } as const;
 
 t.test('HTTP: too many requests are answered 429 with the time to wait', async (t) => {
-  const quota = new Quota({ ...NOTHING, requestsPerSecond: 1 }, 'x');
+  const quota = new Quota({ ...NOTHING, requestsPerSecond: 1 });
   const access = accessWith({ users: USERS });
   for (const { name } of USERS) await access.byPassword(name, PASSWORD); // A bucket refills meanwhile.
   const app = await createHttpApp({ quota, access });
   t.teardown(() => app.close());
-  const ask = (name: string, headers = {}) => app.ask('GET', '/status', { headers: { ...basic(name), ...headers } });
+  const ask = (name: string) => app.ask('GET', '/status', { headers: basic(name) });
   t.strictSame([(await ask('reader')).status, (await ask('reader')).status], [200, 200]);
   const refused = await ask('reader');
-  t.equal(
-    (await ask('reader', { 'x-kvorum-passed-on': quota.passedOn })).status,
-    200,
-    'another replica has counted it',
-  );
-  t.equal((await ask('reader', { 'x-kvorum-passed-on': 'x' })).status, 429);
   t.matchStrict(refused.json, {
     status: 429,
     code: exactly('rate_limited'),
@@ -39,7 +33,7 @@ t.test('HTTP: too many requests are answered 429 with the time to wait', async (
 });
 
 t.test('HTTP: bytes, where everybody may do everything', async (t) => {
-  const app = await createHttpApp({ quota: new Quota({ ...NOTHING, bytesPerSecond: 1000 }, 'x') });
+  const app = await createHttpApp({ quota: new Quota({ ...NOTHING, bytesPerSecond: 1000 }) });
   t.teardown(() => app.close());
   t.equal((await app.ask('PUT', '/kv/a', { body: 'x'.repeat(60_000) })).status, 201);
   t.matchStrict((await app.ask('GET', '/kv/b')).headers['retry-after'], /^(?:59|60)$/);
@@ -49,7 +43,7 @@ t.test('Redis: -BUSY with the time to wait, and no command is counted twice', as
   // The second command meets an exactly empty bucket, where the rounding of a fractional time would decide.
   const nowMs = Math.floor(performance.now());
   t.capture(performance, 'now', () => nowMs);
-  const quota = new Quota({ ...NOTHING, requestsPerSecond: 1 }, 'x');
+  const quota = new Quota({ ...NOTHING, requestsPerSecond: 1 });
   const { client } = await openRespSession(t, { quota });
   client.send('GET a\r\nSET a 1\r\nGET a\r\n');
   const replies = await client.replies(3);
@@ -58,7 +52,7 @@ t.test('Redis: -BUSY with the time to wait, and no command is counted twice', as
 });
 
 t.test('connections from one address', async (t) => {
-  const quota = new Quota({ ...NOTHING, connections: 1 }, 'x');
+  const quota = new Quota({ ...NOTHING, connections: 1 });
   const { client, server } = await openRespSession(t, { quota });
   t.equal(await client.ask('PING'), '+PONG\r\n');
   const second = await RawClient.open(server.address.port);

@@ -9,8 +9,7 @@ import {
   peerSupports,
   PROTOCOL_VERSIONS,
   RELEASES,
-  versionLacks,
-  versionSupports,
+  releaseOf,
 } from '../../../src/base/releases.js';
 import { SUPPORTED_LEVEL } from '../../../src/state-machine/supported-level.js';
 import { VERSION } from '../../../src/version.js';
@@ -20,7 +19,7 @@ t.test('the table ends with this build, and the compatibility tests cover every 
   t.equal(RELEASES.at(-1), CURRENT_RELEASE);
   t.ok(VERSION.startsWith(`${CURRENT_RELEASE.name}.`));
   t.equal(CURRENT_RELEASE.level, SUPPORTED_LEVEL);
-  t.strictSame(PROTOCOL_VERSIONS, { min: 3, max: CURRENT_RELEASE.protocol });
+  t.strictSame(PROTOCOL_VERSIONS, { min: 14, max: CURRENT_RELEASE.protocol });
   t.equal(MAGIC, `KVORUM-BACKUP ${CURRENT_RELEASE.formats.backup}\n`);
   t.strictSame(
     RELEASES.flatMap(({ commit }) => commit ?? []),
@@ -53,12 +52,17 @@ t.test('no number falls from one release to the next', async (t) => {
 t.test('a peer that is down neither supports nor lacks a capability', async (t) => {
   const answers = (version: number): boolean[] =>
     [peerSupports, peerLacks].map((ask) =>
-      ask({ versionOf: () => version }, replicaId('n2'), PEER_CAPABILITY.readCalls),
+      ask({ versionOf: () => version }, replicaId('n2'), PEER_CAPABILITY.clientOrders),
     );
   t.strictSame(answers(0), [false, false]);
-  t.strictSame(answers(6), [false, true]);
-  t.strictSame(answers(8), [true, false]);
-  t.strictSame(answers(9), [true, false]);
-  t.notOk(versionSupports(undefined, PEER_CAPABILITY.readCalls), 'a peer that was never connected');
-  t.notOk(versionLacks(undefined, PEER_CAPABILITY.readCalls));
+  t.strictSame(answers(14), [false, true]);
+  t.strictSame(answers(15), [true, false]);
+  t.strictSame(answers(16), [true, false]);
+});
+
+t.test('a protocol version between two releases counts as the earlier one', async (t) => {
+  t.strictSame(
+    [1, 3, 5, 6, 13, 14].map((version) => releaseOf(version).name),
+    ['0.1', '0.1', '0.1', '0.2', '0.8', '0.9'],
+  );
 });

@@ -116,21 +116,19 @@ t.test('damaged compressed batches are no batches', (t) => {
 
 t.test('only batches of long commands are tried, and those that do not shrink less and less often', (t) => {
   const stats = { compressedFrom: 0, compressedTo: 0 };
-  let asked = 0;
-  const compressor = new BatchCompressor(stats, () => ++asked > 0);
+  const compressor = new BatchCompressor(stats, true);
   const small = batchOf(...Array.from({ length: 50 }, (_, at) => ({ operations: [put(`k${at}`, 'x'.repeat(256))] })));
   t.equal(compressor.pack(small, 50), small);
-  t.equal(asked, 0);
+  t.ok(compressBatch(small), 'although it would shrink');
   const noise = batchOf({ operations: [put('a', random(20_000))] });
   for (let at = 0; at < 1000; at++) t.equal(compressor.pack(noise, 1), noise);
-  t.ok(asked < 40, `tried ${asked} of 1000`);
   const text = batchOf({ operations: [put('a', json(1))] });
   let tries = 1;
   while (compressor.pack(text, 1) === text) tries++;
-  t.ok(tries <= 32, 'noticed soon');
+  t.ok(tries > 1 && tries <= 32, `batches are skipped after the noise, and the change is noticed after ${tries}`);
   t.not(compressor.pack(text, 1), text, 'and compressed from then on');
   t.equal(stats.compressedFrom, 2 * text.length);
   t.ok(stats.compressedTo < stats.compressedFrom / 2);
-  t.equal(new BatchCompressor(stats, () => false).pack(text, 1), text, 'not while a member is of an older version');
+  t.equal(new BatchCompressor(stats, false).pack(text, 1), text, 'not with compression off');
   t.end();
 });

@@ -2,7 +2,6 @@ import t, { type Test } from 'tap';
 import { assertDefined, InvariantViolation } from '../../../src/base/assert.js';
 import type { GroupId, LogIndex, ReplicaId, Term } from '../../../src/base/brand.js';
 import { createPrng, type Prng } from '../../../src/base/prng.js';
-import { PROTOCOL_VERSIONS, RELEASE_0_7 } from '../../../src/base/releases.js';
 import {
   isClientMessage,
   isDigestMessage,
@@ -17,7 +16,6 @@ import type { AnyMember } from '../../../src/replica/groups/any-member.js';
 import type { SemisyncCore } from '../../../src/replica/groups/semisync/member.js';
 import type { Envelope, Transport } from '../../../src/transport/transport.js';
 import { decodeFrame, encodeFrames, WireError } from '../../../src/wire/codec.js';
-import { isSupportedIn } from '../../../src/wire/envelope.js';
 import { memoryAddress } from '../../fixtures/memory-network.js';
 import {
   FEED,
@@ -41,14 +39,17 @@ function messages(group: GroupId, count: number, wanted: (message: EngineMessage
   const some = anyEnvelope
     .filter(({ message }) => wanted(message))
     .map(({ message }): Envelope => ({ group, message: { ...message, ...ROUTE } }))
-    .filter((envelope) => isSupportedIn(RELEASE_0_7.protocol, envelope) && throughWire(envelope) !== null);
+    .filter((envelope) => throughWire(envelope) !== null);
   return fc.sample(some, { numRuns: count, seed: 7 });
 }
 
 /** The messages of self-repair belong to groups of every engine, and the replica itself takes those of no group. */
 function isForeign(protocol: Protocol, message: EngineMessage): boolean {
   const isOfRepair = message.type === 'incarnations' || isRebuildMessage(message) || isDigestMessage(message);
-  const isOfReplica = message.type === 'diskReport' || isClientMessage(message) || isPubSubMessage(message);
+  const isOfReplica =
+    ['diskReport', 'healthReport', 'numberClaims'].includes(message.type) ||
+    isClientMessage(message) ||
+    isPubSubMessage(message);
   return !isOfRepair && !isOfReplica && !isMessageOf(protocol, message);
 }
 
@@ -63,21 +64,26 @@ function throughWire(envelope: Envelope): readonly Envelope[] | null {
   }
 }
 
-/** Puts a peer that sends any message in the place of n3. Its release compares no logs, so its messages reach the engine. */
+/** Puts a peer that sends any message in the place of n3. It finds no conflict in any log, so its messages reach the engine. */
 async function rogueIn<Member extends AnyMember>(t: Test, cluster: VirtualCluster<Member>): Promise<Transport> {
   const { folder } = cluster.node(N3).storage;
   await cluster.stop(N3);
   const addresses = { listen: memoryAddress(N3), peers: cluster.ids.map(memoryAddress) };
-  const versions = { ...PROTOCOL_VERSIONS, max: RELEASE_0_7.protocol };
   const transport = cluster.network.links(N3, {
     self: N3,
     cluster: cluster.topology.cluster,
     folder,
-    versions,
     ...addresses,
   });
   t.teardown(() => transport.close());
-  await transport.start(new Recorder());
+  const onMessages = (to: ReplicaId, envelopes: readonly Envelope[]): void => {
+    for (const { group, message } of envelopes) {
+      if (message.type !== 'compareRequest') continue;
+      const agreement = { from: N3, to, term: message.term, index: 0 as LogIndex, isForced: false, isConfirmed: false };
+      transport.send(to, [{ group, message: { type: 'compareResponse', ...agreement } }]);
+    }
+  };
+  await transport.start(Object.assign(new Recorder(), { onMessages }));
   await cluster.until('a link to n1', () => transport.isUp(N1));
   return transport;
 }

@@ -97,7 +97,6 @@ const anyRaft: fc.Arbitrary<EngineMessage> = fc.oneof(
   message('heartbeatResponse', {
     readRound: number,
     quiesce: offer,
-    promisesLease: offer,
     promiseMs: fc.constantFrom(1, 1500, undefined),
   }),
   message('voteRequest', { preVote: flag, lastIndex: index, lastTerm: term, transfer: flag }),

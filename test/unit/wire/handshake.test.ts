@@ -93,14 +93,11 @@ t.test(
       reason: exactly('out_of_range'),
     });
     const refused = judgeHello(hello, own, () => 'left_out');
-    t.matchStrict(refused, { code: exactly('wrong_cluster'), text: /n2 goes on without n1 since `kvorum recover`/ });
+    t.matchStrict(refused, { code: exactly('left_out'), text: /n2 goes on without n1 since `kvorum recover`/ });
     t.matchStrict(decodeAnswer(encodeAnswer(refused, nonce).subarray(12), nonce), {
-      code: exactly('wrong_cluster'),
+      code: exactly('left_out'),
       text: /kvorum recover/,
     });
-    const versions = { min: 3, max: 13 };
-    const newer = judgeHello({ ...hello, versions }, { ...own, versions }, () => 'left_out');
-    t.hasStrict(decodeAnswer(encodeAnswer(newer, nonce).subarray(12), nonce), { code: 'left_out' });
   },
 );
 

@@ -1,14 +1,7 @@
 import t from 'tap';
 import type { GroupId } from '../../../src/base/brand.js';
 import { LIMITS } from '../../../src/base/limits.js';
-import { RELEASE_0_2, RELEASE_0_3 } from '../../../src/base/releases.js';
-import {
-  decodeFrame,
-  encodeFrames,
-  isSupportedIn,
-  type WireEnvelope,
-  type WireError,
-} from '../../../src/wire/codec.js';
+import { decodeFrame, encodeFrames, type WireEnvelope, type WireError } from '../../../src/wire/codec.js';
 import { messageType, type Fields } from '../../../src/wire/protobuf.js';
 import { FRAME_HEADER_BYTES } from '../../../src/wire/protocol.js';
 import { heartbeat, ROUTE } from './arbitraries.js';
@@ -37,13 +30,6 @@ t.test('a read round is bounded, and each of its positions names a group', async
   t.equal(refusalOf({ readRoundResponse: { indexes } }), 'too_many_elements');
   t.equal(refusalOf({ readRoundRequest: { groups: [{ term: 1 }] } }), 'protocol_violation');
   t.equal(refusalOf({ readRoundRequest: { groups: [{ group: 'a'.repeat(513) }] } }), 'out_of_range');
-});
-
-t.test('older peers get no read rounds', async (t) => {
-  for (const envelope of [decoded({ readRoundRequest: { id: 1 } }), decoded({ readRoundResponse: { id: 1 } })]) {
-    t.ok(isSupportedIn(RELEASE_0_3.protocol, envelope));
-    t.notOk(isSupportedIn(RELEASE_0_2.protocol, envelope));
-  }
 });
 
 t.test('group ids that share a slot of the cache, or are not ASCII, stay distinct', async (t) => {

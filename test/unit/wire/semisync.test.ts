@@ -4,7 +4,7 @@ import { LIMITS } from '../../../src/base/limits.js';
 import { isMessageOf, protocolOf, type EngineMessage } from '../../../src/engines/messages.js';
 import type { EntryKind } from '../../../src/engines/entry.js';
 import type { PlacedQuorum, Tail } from '../../../src/engines/semisync/messages.js';
-import { decodeFrame, encodeFrames, isSupportedIn, WireError } from '../../../src/wire/codec.js';
+import { decodeFrame, encodeFrames, WireError } from '../../../src/wire/codec.js';
 import { enumNames, messageType, type Fields } from '../../../src/wire/protobuf.js';
 import { exactly } from '../../fixtures/patterns.js';
 import { appendOf, deltaOf, heartbeat, ROUTE } from './arbitraries.js';
@@ -168,30 +168,6 @@ function withKind(kind: EntryKind, bytes = 1): EngineMessage {
   const entry = { index: 1, term: 194, kind, payload: new Uint8Array(bytes) };
   return semisync({ type: 'appendRequest', prevIndex: 0, prevTerm: 0, commit: 0, entries: [entry] });
 }
-
-t.test('a peer of an older version is sent nothing that it does not know', async (t) => {
-  const group = 'feed/0' as GroupId;
-  for (const type of [...OWN, ...SHARED]) {
-    t.equal(isSupportedIn(3, { group, message: semisync({ type, entries: [] }) }), true, type);
-  }
-  t.equal(isSupportedIn(3, { group, message: withKind('quorum') }), true);
-  t.equal(isSupportedIn(3, { group, message: withKind('quorum', 2) }), false, 'a change of members');
-  t.equal(isSupportedIn(3, { group, message: withKind('commands') }), true);
-  for (const relayed of [{ leader: 'n1' }, { relayTo: ['n1'] }]) {
-    const message = { ...withKind('commands'), ...relayed } as EngineMessage;
-    t.strictSame(
-      [3, 6].map((version) => isSupportedIn(version, { group, message })),
-      [false, true],
-    );
-  }
-  t.equal(isSupportedIn(3, heartbeat(1)), true);
-  for (const type of ['clientRequest', 'clientAnswer', 'published'] as const) {
-    const message = { type, ...ROUTE, id: 1, body: new Uint8Array(1) };
-    t.equal(isSupportedIn(3, { group, message }), false, type);
-    t.equal(isSupportedIn(6, { group, message }), true, type);
-  }
-  t.equal(isSupportedIn(3, deltaOf([])), true);
-});
 
 t.test('an engine gets only messages of its own protocol', async (t) => {
   const enginesOf = (message: EngineMessage): string[] =>

@@ -1,5 +1,6 @@
 import { Buffer } from 'node:buffer';
 import { ERRORS, type ErrorCode } from '../../../base/errors/catalogue.js';
+import type { ReplicaId } from '../../../base/brand.js';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import type { Keyspace, Router } from '../../../replica/router.js';
 import { heldGroups, membershipsOf, statusOf } from '../../../replica/routing/keyspace-admin.js';
@@ -84,7 +85,7 @@ export function askReplica(router: Router, id: string, { body, path, timeoutMs }
   const headers = { 'content-type': 'application/json' };
   const request = { method: 'POST', url: path, headers, body: Buffer.from(JSON.stringify(body)), client: null };
   return new Promise((resolve, reject) => {
-    sendToReplica(router, { id, base }, request, { timeoutMs }, (outcome) => {
+    sendToReplica(router, id as ReplicaId, request, timeoutMs, (outcome) => {
       if ('failed' in outcome)
         reject(new KvorumError('cannot_connect', `${base} cannot be reached: ${outcome.failed}`));
       else if (outcome.status === 200) resolve(documentIn(outcome.body));

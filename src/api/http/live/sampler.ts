@@ -1,10 +1,9 @@
 import { systemClock } from '../../../base/clock.js';
 import { toKvorumError } from '../../../base/errors/error.js';
-import { clearTimeout, setTimeout } from '../../../base/timers.js';
 import type { EventView } from '../../../observe/cluster-view.js';
 import type { ApiFailure, ApiResponse, ReplicaInfo, Router } from '../../../replica/router.js';
 import type { SampleSources } from '../context.js';
-import { proxy } from '../peers/legacy-proxy.js';
+import { getAtPort } from '../peers/port-probe.js';
 import { baseUrl, sendToReplica } from '../peers/peer-requests.js';
 import { takeSample, type RequestCounts, type Sample } from './sample.js';
 
@@ -31,8 +30,6 @@ export class Sampler {
   readonly #sources: SampleSources;
   readonly #answerMs: number;
   #isAsking = false;
-  /** Whether the replica's release lacks /admin/sample. A failed request resets it, since an upgrade causes one. */
-  #isOlder = false;
 
   constructor(router: Router, sources: SampleSources, answerMs = ANSWER_MS) {
     this.#answerMs = answerMs;
@@ -49,7 +46,6 @@ export class Sampler {
     this.#isAsking = false;
     const before = this.observation;
     const failed = typeof sample === 'string';
-    if (failed || sample.uptime_ms < (this.#previous?.uptime_ms ?? 0)) this.#isOlder = false;
     this.observation = {
       sample,
       askedMs,
@@ -67,13 +63,9 @@ export class Sampler {
   async #sample(replica: ReplicaInfo, isLinked: boolean): Promise<Sample | string> {
     const journal = this.#previous?.journal;
     if (replica.id === this.#router.self) return takeSample(this.#router, this.#sources, journal);
-    const url = this.#isOlder ? '/status' : `/admin/sample?journal=${encodeURIComponent(journal ?? '')}`;
+    const url = `/admin/sample?journal=${encodeURIComponent(journal ?? '')}`;
     const outcome = await this.#get(replica, isLinked, url);
     if ('failed' in outcome) return outcome.failed;
-    if (outcome.status === 404 && !this.#isOlder) {
-      this.#isOlder = true;
-      return await this.#sample(replica, isLinked);
-    }
     if (outcome.status !== 200) return `it answered with status ${outcome.status}`;
     return parseSample(outcome.body, this.#router.cluster, replica.id) ?? 'another server answers at its address';
   }
@@ -82,22 +74,9 @@ export class Sampler {
   #get({ http, id }: ReplicaInfo, isLinked: boolean, url: string): Promise<ApiResponse | ApiFailure> {
     const base = baseUrl(http);
     if (base === null) return Promise.resolve({ failed: 'it serves no HTTP API', sent: false });
+    if (!isLinked) return getAtPort(this.#router, base, url, this.#answerMs);
     const request = { method: 'GET', url, headers: { accept: 'application/json' }, body: null, client: null };
-    const timeoutMs = this.#answerMs;
-    const options = { timeoutMs, repeatable: true };
-    return new Promise((resolve) => {
-      // The HTTP client's timeout starts only once it is connected.
-      const timer = setTimeout(
-        () => resolve({ failed: `no answer within ${timeoutMs} ms`, sent: true }),
-        timeoutMs,
-      ).unref();
-      const done = (outcome: ApiResponse | ApiFailure): void => {
-        clearTimeout(timer);
-        resolve(outcome);
-      };
-      if (isLinked) sendToReplica(this.#router, { id, base }, request, options, done);
-      else proxy(this.#router, base, request, options, done);
-    });
+    return new Promise((resolve) => sendToReplica(this.#router, id, request, this.#answerMs, resolve));
   }
 }
 
@@ -112,7 +91,7 @@ function parseSample(body: Uint8Array, cluster: string, id: string): Sample | nu
   }
 }
 
-/** Converts the counts of two samples to rates. Null across a restart, and for an older replica. */
+/** Converts the counts of two samples to rates. Null across a restart. */
 export function ratesBetween(before: Sample | null, after: Sample): RequestCounts | null {
   const [from, to] = [before?.requests, after.requests];
   const seconds = (after.uptime_ms - (before?.uptime_ms ?? 0)) / 1000;

@@ -9,8 +9,8 @@ import type { Keyspace } from '../../../replica/router.js';
 import type { ServerContext } from '../context.js';
 import { tooMuch } from '../../quota.js';
 import { Exchange } from '../exchange.js';
-import { PASSED_ON, REPLICA_SCHEME } from '../peers/legacy-proxy.js';
 import { PeerMessage } from '../peers/peer-requests.js';
+import { REPLICA_SCHEME } from '../peers/port-probe.js';
 import { accountOf } from './throttle.js';
 
 declare module 'fastify' {
@@ -99,11 +99,11 @@ function exceeded(
   { quota }: ServerContext,
   principal: Principal,
   { needs, operation }: GuardedRoute,
-  { headers, raw }: FastifyRequest,
+  { raw }: FastifyRequest,
 ): KvorumError | null {
   if (quota === null || needs === 'nothing') return null;
   // The replica that the client asked has counted the request.
-  if (raw instanceof PeerMessage || quota.wasCounted(headers[PASSED_ON] as string | undefined)) return null;
+  if (raw instanceof PeerMessage) return null;
   const name = accountOf(principal, raw, operation);
   const waitMs = name === null ? 0 : quota.request(name, performance.now());
   return waitMs === 0 ? null : tooMuch(waitMs);

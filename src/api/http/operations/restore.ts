@@ -43,7 +43,6 @@ export function restoreItems(
     items.flatMap(({ chunk }) => chunk ?? []),
   );
   if (refusal !== null) throw refusal;
-  exchange.isRepeatable = true;
   if (!forwardedToLeader(exchange, keyspace, 'write')) new FrameRestore(exchange, keyspace, items, mode).start();
 }
 
@@ -236,7 +235,6 @@ export function raiseRevision(exchange: Exchange, keyspace: Keyspace, revision: 
   if (!keyspace.can.order) {
     throw new KvorumError('unsupported_by_engine', `Keyspace ${keyspace.name} has no leader, and no fencing tokens`);
   }
-  exchange.isRepeatable = true;
   if (forwardedToLeader(exchange, keyspace, 'write')) return;
   const done = (): void => exchange.json(200, { keyspace: keyspace.name, revision });
   raiseForRestore(router, keyspace, revision as Revision, {

@@ -3,7 +3,6 @@ import type { Revision } from '../../../base/brand.js';
 import { assertDefined } from '../../../base/assert.js';
 import type { Dot } from '../../../base/dot.js';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
-import { PEER_CAPABILITY, versionLacks } from '../../../base/releases.js';
 import { keysOfCommand } from '../../../commands/command-keys.js';
 import { scopedClientId } from '../../../state-machine/client-ids.js';
 import type {
@@ -55,7 +54,6 @@ export function submitCommand(
   answer: AnswerWrite,
   options: WriteOptions | undefined = writeOptions(exchange, keyspace),
 ): void {
-  exchange.isRepeatable = command.session !== undefined;
   if (forwardedToLeader(exchange, keyspace, 'write')) return;
   const responder = new WriteResponder(exchange, keyspace, withUser(exchange, command), options, answer);
   if (exchange.principal.onlyReads(keyspace.name))
@@ -85,17 +83,12 @@ function submitInLane(share: FairShare, responder: WriteWaiter, send: (waiter: W
   }
 }
 
-/**
- * Scopes the command's client id by its user. Ids stay unscoped while an older replica is known, since a retry may go
- * there.
- */
-function withUser({ principal, router }: Exchange, command: Command): Command {
+/** Scopes the command's client id by its user. */
+function withUser({ principal }: Exchange, command: Command): Command {
   const { session } = command;
   if (session === undefined) return command;
   const clientId = scopedClientId(principal.user, session.clientId, sha256);
-  if (clientId === session.clientId) return command;
-  const hasOlder = router.links().some(({ version }) => versionLacks(version, PEER_CAPABILITY.scopedClientIds));
-  return hasOlder ? command : { ...command, session: { ...session, clientId } };
+  return clientId === session.clientId ? command : { ...command, session: { ...session, clientId } };
 }
 
 function sha256(text: string): string {

@@ -81,12 +81,7 @@ export function forward(
   }
   const { body, principal, request, router, url } = exchange;
   const client = { user: principal.user, token: principal.token, address: request.raw.socket.remoteAddress ?? '' };
-  const options = {
-    timeoutMs: TIMEOUT_MS,
-    repeatable: !changes || exchange.isRepeatable,
-    authorization: exchange.header('authorization'),
-  };
-  sendToReplica(router, { id, base }, { method: request.method, url, headers, body, client }, options, (outcome) => {
+  sendToReplica(router, id, { method: request.method, url, headers, body, client }, TIMEOUT_MS, (outcome) => {
     const answer = (): void =>
       exchange.run(() => {
         if ('failed' in outcome) throw failureOf(base, changes, outcome);

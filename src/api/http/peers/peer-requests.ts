@@ -10,7 +10,6 @@ import { KvorumError } from '../../../base/errors/error.js';
 import type { ApiFailure, ApiRequest, ApiResponse, ReplicaInfo, Router } from '../../../replica/router.js';
 import { readHeaders } from '../../../replica/routing/forwarding/request.js';
 import { BufferedRequest, CollectedResponse, socketStandIn, type Collected } from '../buffered-messages.js';
-import { proxy, type ProxyOptions } from './legacy-proxy.js';
 
 /** Names the sender of a request between replicas. Such a request is never forwarded again. */
 export const FORWARDED = 'x-kvorum-forwarded';
@@ -35,9 +34,9 @@ export function baseUrlOf({ replicas }: Router, id: string): string | null {
 /** Sends a request to another replica. `done` is called once. Throws `busy` when too many requests are in flight. */
 export function sendToReplica(
   router: Router,
-  to: { readonly id: string; readonly base: string },
+  to: ReplicaId,
   request: ApiRequest,
-  options: ProxyOptions,
+  timeoutMs: number,
   done: (outcome: PeerOutcome) => void,
 ): void {
   if (inFlight >= IN_FLIGHT_MAX) {
@@ -48,10 +47,8 @@ export function sendToReplica(
     done('failed' in outcome ? outcome : { ...outcome, body: bufferOf(outcome.body) });
   };
   inFlight++;
-  const id = to.id as ReplicaId;
   const marked = { ...request, headers: { ...request.headers, [FORWARDED]: router.self } };
-  if (router.peerApi?.isSupportedBy(id) === true) router.peerApi.ask(id, marked, options.timeoutMs, end);
-  else proxy(router, to.base, marked, options, end);
+  router.peerApi.ask(to, marked, timeoutMs, end);
 }
 
 function bufferOf({ buffer, byteOffset, length }: Uint8Array): Buffer {
@@ -82,7 +79,6 @@ export class PeerRequestServer {
 
   constructor(router: Router, serve: (request: IncomingMessage, response: ServerResponse) => void) {
     this.#router = router;
-    if (router.peerApi === undefined) return;
     router.peerApi.handler = (from, request, done) => {
       const address = request.client?.address ?? hostOf(router.replicas.find(({ id }) => id === from));
       const message = new PeerMessage(request, address);
@@ -99,7 +95,7 @@ export class PeerRequestServer {
 
   /** Refuses further requests; resolves when those in progress are answered. */
   drain(): Promise<void> {
-    if (this.#router.peerApi !== undefined) this.#router.peerApi.handler = null;
+    this.#router.peerApi.handler = null;
     this.#drained ??= new Promise((resolve) => {
       this.#onIdle = resolve;
       if (this.#open === 0) resolve();

@@ -13,7 +13,6 @@ import { isJsonObject, member } from '../format/json.js';
 import { route, type RouteSpec } from '../route.js';
 import * as part from '../schema/json-schema.js';
 import { boundViewOf, evictionOf } from '../views/status.js';
-import { PEER_CAPABILITY } from '../../../base/releases.js';
 
 /** The socket timeout for creating a keyspace, which waits for its first leaders. */
 const CREATE_MS = 25_000;
@@ -127,7 +126,7 @@ function isBound(bytes: unknown): bytes is number {
 async function setBound(router: Router, name: string, change: BoundOptions): Promise<Record<string, unknown>> {
   const system = controlOf(router);
   const keyspace = await system.setBound(name, change);
-  const away = system.lacking(PEER_CAPABILITY.systemGroup);
+  const away = system.absent();
   const warnings = [
     `Unreachable: ${away.join(', ')}. A replica that still runs keeps the old bound until it reconnects`,
   ];

@@ -1,6 +1,5 @@
 import { KvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
-import { PEER_CAPABILITY, versionLacks } from '../../../base/releases.js';
 import { restOf } from '../../../kv/scan.js';
 import type { KvReader, ScanOptions } from '../../../kv/types.js';
 import { lineageOf } from '../../../replica/routing/position/position.js';
@@ -81,17 +80,10 @@ function scan(exchange: Exchange, values: ValuesOf<typeof FIELDS>, keyspace: Key
   );
 }
 
-/** The listing at `/kv`, a path that older replicas serve too. */
+/** The listing at `/kv`. */
 function scanKv(exchange: Exchange, values: ValuesOf<typeof FIELDS>, keyspace: Keyspace): void {
   if (asksForEmptyKey(exchange))
     throw new KvorumError('empty_key', 'The key is empty; without the last slash keys are listed');
-  // An older leader would ignore `reverse` in a forwarded request.
-  if (
-    values.reverse &&
-    exchange.router.links().some(({ version }) => versionLacks(version, PEER_CAPABILITY.reverseScans))
-  ) {
-    throw new KvorumError('unsupported_operation', 'Until all replicas are upgraded, list in reverse with GET /range');
-  }
   scan(exchange, values, keyspace);
 }
 
@@ -102,7 +94,6 @@ function answerPage(
   { cursor, keysOnly, range }: PageRequest,
 ): void {
   checkHistory(keyspace, cursor);
-  const named = keyspace.lineage?.hasOlderPeers === false ? lineageOf(keyspace) : null;
   const empty = range.end !== null && range.start >= range.end;
   const page = empty ? { items: [], next: null } : reader.scan(range);
   observeReading(
@@ -116,7 +107,7 @@ function answerPage(
   const next =
     page.next === null ? 'null' : `"${encodeCursor(keyspace, { next: page.next, reverse, revision: first })}"`;
   const complete = page.next === null;
-  const position = keyspace.can.order ? `"${wholeId(marksOf(keyspace, reader), named)}"` : 'null';
+  const position = keyspace.can.order ? `"${wholeId(marksOf(keyspace, reader), lineageOf(keyspace))}"` : 'null';
   const state = `"revision":${reader.revision},"first_revision":${first},"position":${position}`;
   const tail = `],"next_cursor":${next},"complete":${complete},"limit":${range.limit},${state}}`;
   const members = keysOnly ? metadataMembers : itemMembers;

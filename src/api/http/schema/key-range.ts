@@ -39,7 +39,7 @@ export interface Cursor {
   /** The revision that the listing's first page showed. */
   readonly revision: number;
   /** Null in cursors issued while a replica is older than peer protocol 7, which accepts no other format. */
-  readonly history: History | null;
+  readonly history: History;
 }
 
 /** Intersects `prefix`, `start` and `end` into one key range. */
@@ -74,19 +74,19 @@ export function checkHistory(keyspace: Keyspace, cursor: Cursor | null): void {
   if (relation === 'ahead') throw unknownHistory(keyspace.name);
 }
 
-/** Encodes a cursor with the keyspace's history. Replicas that cannot list in reverse refuse a reverse cursor. */
+/** Encodes a cursor with the keyspace's history. */
 export function encodeCursor(keyspace: Keyspace, { next, reverse, revision }: Omit<Cursor, 'history'>): string {
-  const head = keyspace.lineage?.hasOlderPeers === false ? `2:${historyText(lineageOf(keyspace).history)}` : '1';
+  const head = `2:${historyText(lineageOf(keyspace).history)}`;
   return Buffer.from(`${reverse ? 'r' : ''}${head}:${revision}:${next}`, 'latin1').toString('base64url');
 }
 
-const CURSOR = /^(r?)(?:1|2:([0-9a-f]*)\.(\d{1,15})):(\d{1,16}):([^]+)$/;
+const CURSOR = /^(r?)2:([0-9a-f]*)\.(\d{1,15}):(\d{1,16}):([^]+)$/;
 
 function decodeCursor(text: string): Cursor {
   const decoded = /^[\w-]*$/.test(text) ? Buffer.from(text, 'base64url').toString('latin1') : '';
-  const [, direction, cluster, created, first, next] = CURSOR.exec(decoded) ?? [];
+  const [, direction, cluster = '', created, first, next] = CURSOR.exec(decoded) ?? [];
   const revision = Number(first);
-  const history = cluster === undefined ? null : { cluster: cluster === '' ? null : cluster, created: Number(created) };
+  const history = { cluster: cluster === '' ? null : cluster, created: Number(created) };
   if (next !== undefined && Number.isSafeInteger(revision)) {
     return { next, reverse: direction === 'r', revision, history };
   }

@@ -1,6 +1,6 @@
 import { Ajv, type ValidateFunction } from 'ajv';
 import { KvorumError } from '../../../base/errors/error.js';
-import { RELEASE_0_2, RELEASES } from '../../../base/releases.js';
+import { CURRENT_RELEASE, PREVIOUS_RELEASE } from '../../../base/releases.js';
 import { TYPES } from '../checks/merging/updates.js';
 import { FAULT_CLASSES } from './faults.js';
 import { NEMESES } from './nemesis/index.js';
@@ -171,8 +171,8 @@ const TRANSACTING = exact(
   { collections: { type: 'boolean' } },
 );
 
-/** The releases that have a system group. */
-const RELEASE: Schema = { enum: RELEASES.slice(RELEASES.indexOf(RELEASE_0_2)).map(({ name }) => name) };
+/** The releases that share a cluster. */
+const RELEASE: Schema = { enum: [PREVIOUS_RELEASE.name, CURRENT_RELEASE.name] };
 
 const MIXED = exact(
   {

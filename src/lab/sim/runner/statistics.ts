@@ -20,7 +20,7 @@ export interface Statistics {
   membershipChanges: number;
   /** The number of keyspace splits, each of which doubles the partitions. */
   splits: number;
-  /** The number of replicas that began with an older release. */
+  /** The number of replicas that began with the previous release. */
   upgrades: number;
   transfers: number;
   crashes: number;

@@ -3,7 +3,7 @@ import type { Dot } from '../../../base/dot.js';
 import type { KvorumError } from '../../../base/errors/error.js';
 import { silentLogger } from '../../../base/logger.js';
 import { createPrng, type Prng } from '../../../base/prng.js';
-import { RELEASE_0_6, type Release } from '../../../base/releases.js';
+import type { Release } from '../../../base/releases.js';
 import { votes } from '../../../cluster/placement.js';
 import { delaysOf } from '../../../config/region-delays.js';
 import type { Topology } from '../../../config/topology.js';
@@ -149,12 +149,11 @@ function isBare({ knobs, topology }: ProcessRunOptions): boolean {
   return knobs.asServer !== true && !isRouted(topology);
 }
 
-/** The parts of a server that the replica runs: all, unless its plan or its release predates them. */
+/** The parts of a server that the replica runs: all, unless its plan predates them. */
 function configurationOf(options: ProcessRunOptions): Pick<AssemblyOptions, 'quiesces' | 'without'> {
-  const { knobs, release } = options;
+  const { knobs } = options;
   const bare = isBare(options);
-  const exchangesAddresses = knobs.asServer === true || knobs.exchangesAddresses === true;
-  const addressExchange = !exchangesAddresses || release.protocol < RELEASE_0_6.protocol;
+  const addressExchange = knobs.asServer !== true && knobs.exchangesAddresses !== true;
   return { quiesces: !bare || knobs.quiesces === true, without: { systemGroup: bare, pubsub: bare, addressExchange } };
 }
 

@@ -21,7 +21,6 @@ export function drain(served: Served, topology: Topology, scheduler: Scheduler):
 
 /** Stands in for the route `POST /admin/promote`, which a semisync leader calls over the peer link as it shuts down. */
 export function servePromotions(router: NodeRouter): void {
-  if (router.peerApi === undefined) return;
   router.peerApi.handler = (_from, { body }, done) => {
     const { keyspace: name } = JSON.parse(Buffer.from(body ?? []).toString()) as { keyspace: string };
     const keyspace = router.keyspace(name);

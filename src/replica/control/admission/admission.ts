@@ -1,15 +1,12 @@
 import type { ReplicaId } from '../../../base/brand.js';
 import type { KvorumError } from '../../../base/errors/error.js';
 import { formatAddress } from '../../../config/address.js';
-import type { IncarnationTable } from '../../../engines/messages.js';
 import type { Membership } from '../../../engines/raft/membership.js';
-import type { FirstReplica } from '../../../storage/storage.js';
 import type { AdmissionRefusal, BootstrapMessage, IntroducedMember } from '../../../transport/transport.js';
 import type { Credentials } from '../../../wire/handshake.js';
 import type { HealthCheck } from '../../router.js';
 import { REMEDY_UNFORMED } from '../founding/bootstrap.js';
 import { Founding, initialReplicasOf, type FoundingOptions } from '../founding/founding.js';
-import { strangersInTable, strangersIntroduced, strangersText } from '../legacy/strangers.js';
 import { unboundVoters } from '../legacy/unbound-voters.js';
 import type { AddressBook } from '../members/addresses/address-book.js';
 import { adviceOnClaim, UnprovenClaims } from './claims.js';
@@ -76,8 +73,6 @@ export class ClusterAdmission {
   readonly #introductions = new Introductions();
   /** The data directory of each peer's last admitted handshake. */
   readonly #seen = new Map<ReplicaId, string>();
-  /** The data directories that the rules for older releases have shut out; one per known replica. */
-  readonly #strangers = new Map<ReplicaId, string | null>();
   /** The peers whose messages `accepts` has let pass since the last change. */
   readonly #accepted = new Set<ReplicaId>();
   /** When each replica that a recovery has left out was last refused. */
@@ -150,8 +145,7 @@ export class ClusterAdmission {
   admits(peer: string, folder: string | null, credentials?: Credentials): AdmissionRefusal | null {
     const id = peer as ReplicaId;
     const applicant = { id, folder, ...(credentials ?? { history: this.#options.history.of(id, folder) }) };
-    // Any other refusal would tell the peer that it is at fault, and either side may be the outdated one.
-    return this.#isShutOut(applicant) ? 'unknown_replica' : verdictOn(applicant, this.#knowledge);
+    return verdictOn(applicant, this.#knowledge);
   }
 
   /** The text of a refusal whose usual advice would fail, because the cluster is not formed; otherwise null. */
@@ -210,10 +204,10 @@ export class ClusterAdmission {
   /** Links are checked one turn after a history id has changed, so messages may still arrive from another history. */
   #sharesHistory(id: ReplicaId): boolean {
     const { history, transport } = this.#options;
-    const peer = { id, folder: transport.folderOf(id), history: history.of(id) };
-    if (this.#isShutOut(peer) || (this.#bothHaveHistory(peer) && peer.history !== history.id)) return false;
+    const stated = history.of(id);
+    if (this.#bothHaveHistory(stated) && stated !== history.id) return false;
     // Without memberships, only an answer at the topology's address shows that a history is the one to adopt.
-    if (this.#founding.bootstrap === null && peer.history !== history.id && history.id === null && !transport.isUp(id))
+    if (this.#founding.bootstrap === null && stated !== null && history.id === null && !transport.isUp(id))
       return false;
     this.firstContact.end();
     return true;
@@ -226,12 +220,11 @@ export class ClusterAdmission {
   }
 
   /** Handles a peer's bootstrap report and introductions. Throws storage_failed. */
-  onBootstrap(message: BootstrapMessage, _nowMs?: number): void {
+  onBootstrap(message: BootstrapMessage): void {
     const { from: by, members } = message;
     const { bootstrap } = this.#founding;
     this.#accepted.delete(by);
     if (bootstrap === null) return this.#founding.onReport(message);
-    this.#shutOut(by, (known) => strangersIntroduced({ by, members }, this.#options.self, known));
     if (!this.#sharesHistory(by) || this.#isPremature(message)) return;
     if ([...members, ...message.replicas].some(({ id }) => id === this.#options.self)) this.onCounted(by);
     this.#noteForgotten(by, members.length > 0 && !members.some(({ id }) => id === this.#options.self));
@@ -252,30 +245,7 @@ export class ClusterAdmission {
     return !initialReplicasOf(topology).every((id) => id === self || agrees(id));
   }
 
-  /** Disconnects a peer without a history id whose incarnation table is of another history; returns whether it is. */
-  shutsOut(peer: ReplicaId, table: IncarnationTable): boolean {
-    return this.#shutOut(peer, (known) => strangersInTable(table, this.#options.self, known));
-  }
-
-  /** Refuses `peer` and the strangers that it has named, if there are any. Their logs may reuse terms and indexes. */
-  #shutOut(peer: ReplicaId, strangersIn: (known: KnownPeers) => readonly FirstReplica[]): boolean {
-    const { history, self, transport } = this.#options;
-    if (this.#bothHaveHistory({ history: history.of(peer) })) return false;
-    const strangers = strangersIn({ ...this.#known, memberships: this.#options.committed() });
-    if (strangers.length === 0) return false;
-    for (const { folder, id } of strangers) this.#strangers.set(id, folder);
-    this.#strangers.set(peer, transport.folderOf(peer));
-    this.onMembership();
-    this.onRefused(peer, 'wrong_cluster', strangersText(peer, self, strangers));
-    return true;
-  }
-
-  #isShutOut(peer: Applicant): boolean {
-    return this.#strangers.get(peer.id) === peer.folder && !this.#bothHaveHistory(peer);
-  }
-
-  /** Whether both sides have a history id, which makes the rules for older releases needless. */
-  #bothHaveHistory({ history }: Credentials): boolean {
+  #bothHaveHistory(history: string | null): boolean {
     return history !== null && this.history.id !== null;
   }
 
@@ -347,7 +317,7 @@ export class ClusterAdmission {
   }
 
   /** Opens admission for a directory that the cluster has accepted in place of an earlier one. Throws storage_failed. */
-  onReplacement(_nowMs?: number): void {
+  onReplacement(): void {
     this.#forgetRefusals(({ code }) => code === 'foreign_folder');
     this.#founding.bootstrap?.onReplacement();
     this.#founding.advance();
@@ -389,7 +359,7 @@ export class ClusterAdmission {
     // Only a cluster with a system group looks for members that the topology does not list.
     if (bootstrap === null) return;
     const isEmpty = bootstrap.prepared.length === 0 && (!this.#isMember(self) || storage.repair.rebuildsAll);
-    const isOwn = this.#bothHaveHistory({ history }) || toFolder === storage.folder;
+    const isOwn = this.#bothHaveHistory(history) || toFolder === storage.folder;
     if (isEmpty || (isOwn && !this.#options.isCurrent())) addresses.addContact(by, address);
   }
 

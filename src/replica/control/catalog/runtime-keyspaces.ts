@@ -3,7 +3,7 @@ import type { ReplicaId } from '../../../base/brand.js';
 import { systemClock, type Clock } from '../../../base/clock.js';
 import { parseDatabaseName } from '../../../base/databases.js';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
-import { PEER_CAPABILITY, RELEASE_0_10, type Capability } from '../../../base/releases.js';
+import { RELEASE_0_10 } from '../../../base/releases.js';
 import { systemScheduler, type Scheduler } from '../../../base/scheduler.js';
 import type { Candidate } from '../../../cluster/planner/types.js';
 import { beforeSwitch, isMerging } from '../../../config/conflicts.js';
@@ -25,7 +25,6 @@ import { claim, release } from './database-numbers.js';
 import { candidatesOf, firstPlacement, withRunningLeader } from '../placement/first-placement.js';
 import { admitGroups } from '../placement/heap-room.js';
 import {
-  attemptOf,
   cancelledSplitOf,
   creation,
   isDroppable,
@@ -83,8 +82,9 @@ export interface RuntimeKeyspacesOptions {
   keyspace(name: string): Keyspace | undefined;
   /** The highest revision of a partition of the keyspace that this replica knows of. */
   knownRevision(name: string): number;
-  /** Whether the replica is connected and supports runtime keyspaces, or, if given, the capability. */
-  isCurrent(replica: ReplicaId, capability?: Capability): boolean;
+  isUp(replica: ReplicaId): boolean;
+  /** See RecoveryControlOptions.older. */
+  older(): readonly ReplicaId[];
 }
 
 /** Creates, drops and splits keyspaces at run time, by changing their records in the system group. */
@@ -128,7 +128,6 @@ export class RuntimeKeyspaces implements SystemControl {
       submit,
       until,
       catchUp: () => this.#catchUp(),
-      older: () => this.#absent(PEER_CAPABILITY.revisionFloors).filter((id) => options.group.isUp(id)),
     });
     this.scripts = new LoadedScripts({
       store: options.store,
@@ -144,7 +143,7 @@ export class RuntimeKeyspaces implements SystemControl {
       clock: this.#clock,
       scheduler: this.#scheduler,
       mintNonce: options.mintClientId ?? randomUUID,
-      absent: () => this.#absent(),
+      absent: () => this.absent(),
     });
     this.users = new UserControl({
       requireLevel: (what, level) => this.#requireLevel(what, level),
@@ -153,7 +152,7 @@ export class RuntimeKeyspaces implements SystemControl {
       store: options.store,
       reader: () => options.group.member.reader,
       clock: this.#clock,
-      absent: () => this.#absent(),
+      absent: () => this.absent(),
     });
   }
 
@@ -180,7 +179,6 @@ export class RuntimeKeyspaces implements SystemControl {
   async create(name: string, options: Readonly<Record<string, Json>>): Promise<Keyspace> {
     if (this.#options.keyspace(name) !== undefined) throw exists(name);
     const config = keyspaceFrom(this.#options.topology, name, options, this.#voters);
-    if (config.hashSeed !== undefined) this.#requireAll(PEER_CAPABILITY.hashSeed); // Older replicas would ignore the seed.
     if (isMerging(config)) await this.#requireLevel('conflicts: merge', MERGE_LEVEL);
     if (config.maxBytes !== undefined) await this.#requireLevel('maxBytes', EVICTION_LEVEL);
     await this.#record(config, 'created');
@@ -422,8 +420,7 @@ export class RuntimeKeyspaces implements SystemControl {
 
   #beginning(config: KeyspaceConfig, record: PlacedRecord | undefined): readonly Operation[] {
     this.#refuseSplit(config, record);
-    const mayRollBack = this.#absent(PEER_CAPABILITY.splitRollback).length === 0;
-    const begun = splitBegun(record ?? this.#adopted(config), mayRollBack);
+    const begun = splitBegun(record ?? this.#adopted(config));
     return [...(record === undefined ? creation(begun) : replacement(record, begun)), ...this.#admit(begun)];
   }
 
@@ -487,26 +484,14 @@ export class RuntimeKeyspaces implements SystemControl {
     }
     const leaving = this.#options.group.reconciler.intents.list.find(isFenced);
     if (leaving !== undefined) throw new KvorumError('busy', `${leaving.id} is being removed: kvorum member list`);
-    this.#requireAll(record !== undefined && attemptOf(record) > 0 ? PEER_CAPABILITY.splitRollback : undefined);
+    const absent = this.absent();
+    if (absent.length > 0)
+      throw new KvorumError('not_enough_replicas', `A split needs all replicas. Down: ${absent.join(', ')}`);
   }
 
-  lacking(capability: Capability): readonly ReplicaId[] {
-    return this.#absent(capability);
-  }
-
-  #requireAll(capability?: Capability): void {
-    const absent = this.#absent(capability);
-    if (absent.length === 0) return;
-    throw new KvorumError(
-      'not_enough_replicas',
-      `All replicas must run this version. Down or older: ${absent.join(', ')}`,
-    );
-  }
-
-  /** The members that are down, or whose peer protocol is too old. */
-  #absent(capability?: Capability): readonly ReplicaId[] {
+  absent(): readonly ReplicaId[] {
     const { replica } = this.#options;
-    return replica.cluster.ids.filter((id) => id !== replica.self && !this.#options.isCurrent(id, capability));
+    return replica.cluster.ids.filter((id) => id !== replica.self && !this.#options.isUp(id));
   }
 
   /** The first record of a topology keyspace that every replica holds. */

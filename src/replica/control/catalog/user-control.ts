@@ -38,7 +38,7 @@ export interface UserControlOptions {
   /** The locally applied state of the system group. */
   reader(): KvReader;
   readonly clock: Clock;
-  /** The members that are down, or too old to support users. */
+  /** The members that are down. */
   absent(): readonly ReplicaId[];
   /** Rejects unless the cluster has the feature level. `what` begins the error. */
   requireLevel(what: string, level: number): Promise<void>;
@@ -93,7 +93,7 @@ export class UserControl implements Control {
   #checkAllRun(): void {
     const absent = this.#options.absent();
     if (absent.length === 0) return;
-    const detail = `The first user needs all replicas in this version, as older ones do not authenticate. Down or older: ${absent.join(', ')}`;
+    const detail = `The first user needs all replicas, as one that is cut off would not authenticate. Down: ${absent.join(', ')}`;
     throw new KvorumError('not_enough_replicas', detail);
   }
 
@@ -219,7 +219,7 @@ export class UserControl implements Control {
   async #change(next: (known: KnownUsers) => UserChange): Promise<void> {
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       const { known, revision } = await this.#newest().catch((error: unknown) => {
-        // Older replicas elect no leader for the system group, so report them as the cause.
+        // Without a majority the system group has no leader, so name the replicas that are down.
         if (this.known.users.length === 0) this.#checkAllRun();
         throw error;
       });

@@ -47,18 +47,14 @@ export function lateGroups(situation: Situation, id: ReplicaId): readonly GroupS
 /** The changes that the group can make now, additions first so that it keeps more copies meanwhile. */
 export function possibleSteps(situation: Situation, state: GroupState): readonly MembershipRequest[] {
   if (!state.isSettled) return [];
-  const { cluster, intents, isOlder, isUp } = situation;
+  const { cluster, intents, isUp } = situation;
   const ids = new Set([...cluster.members, ...intents.list, ...state.membership.members].map(({ id }) => id));
   const isPossible = ({ op }: MembershipRequest, id: ReplicaId): boolean => {
     if (op !== 'remove') return isUp(id) || (op === 'add' && state.engine === 'raft');
     if (state.engine === 'semisync') return id !== state.leader;
     if (state.group !== SYSTEM_GROUP || intentOf(intents, id) === undefined) return true;
-    // The system group goes last, since it tells the replica of new groups that need its vote, also after an absence. An
-    // older semisync leader may follow the system group instead.
-    return lateGroups(situation, id).every(
-      ({ engine, group, leader }) =>
-        group === SYSTEM_GROUP || (engine === 'semisync' && leader !== null && isOlder(leader)),
-    );
+    // The system group goes last, since it tells the replica of new groups that need its vote, also after an absence.
+    return lateGroups(situation, id).every(({ group }) => group === SYSTEM_GROUP);
   };
   const steps = [...ids].flatMap((id) => {
     const step = owed(situation, state, id);

@@ -57,7 +57,6 @@ export interface ReconcilerOptions {
   readonly leadership: Leadership;
   readonly departure: Pick<Departure, 'isFenced'>;
   readonly isUp: Situation['isUp'];
-  readonly isOlder: Situation['isOlder'];
   readonly links: () => readonly PeerLinkStatus[];
   readonly disks?: Pick<DiskRooms, 'bytesOf'> | undefined;
   /** The committed membership of the group that older releases change first (../legacy/first-keyspace.ts). */
@@ -145,7 +144,7 @@ export class Reconciler {
 
   observe(): Situation {
     const options = this.#options;
-    const { isOlder, isUp, members, self, system } = options;
+    const { isUp, members, self, system } = options;
     const records = options.records();
     const drained = readDrained(system.reader);
     const leaderless = new Set(
@@ -168,7 +167,6 @@ export class Reconciler {
       dead: readDead(system.reader),
       rebuilding: readReplacements(system.reader).rebuilding,
       isUp,
-      isOlder,
       tunnelledThrough: (id) =>
         options
           .links()
@@ -205,16 +203,9 @@ export class Reconciler {
     if (system.caughtUp) this.#steps.run('intents', () => this.#report(situation) ?? this.#coordinate(situation));
   }
 
-  /** Whether this replica acts for a raft group: as its leader, or as the first member that can stand in for an older one. */
-  #actsFor({ memberships, raft: { leader } }: RaftMember): boolean {
-    const { isOlder, isUp, self } = this.#options;
-    if (leader === null || !isOlder(leader)) return leader === self;
-    const { learners, voters } = memberships.latest.membership;
-    return [...voters, ...learners].find((id) => isUp(id) && !isOlder(id)) === self;
-  }
-
   #change(situation: Situation, state: GroupState, member: Ordered): Promise<unknown> | null {
-    if (member.engine === 'raft' ? !this.#actsFor(member) : member.core?.role !== 'leader') return null;
+    if (member.engine === 'raft' ? member.raft.leader !== this.#options.self : member.core?.role !== 'leader')
+      return null;
     const last = this.#attempts.get(member);
     // A semisync group has one learner, so a turn to another change would restart the learner's copy.
     const isProgressing =
@@ -240,7 +231,7 @@ export class Reconciler {
   }
 
   #coordinate(situation: Situation): Promise<unknown> | null {
-    if (!this.#actsFor(this.#options.system)) return null;
+    if (this.#options.system.raft.leader !== this.#options.self) return null;
     for (const intent of situation.intents.list) {
       const verdict = verdictOn(situation, intent);
       if ('next' in verdict) return this.#store(situation, intent, verdict);

@@ -38,8 +38,6 @@ export interface Situation {
   /** The replica whose new data directory is being rebuilt, and which counts in no quorum yet. */
   readonly rebuilding: ReplicaId | null;
   readonly isUp: (id: ReplicaId) => boolean;
-  /** Whether the replica is connected, and runs a release that knows no intents. */
-  readonly isOlder: (id: ReplicaId) => boolean;
   /** The replicas that would lose a link without `id`, as far as this replica is an end or the middle of their tunnels. */
   readonly tunnelledThrough: (id: ReplicaId) => readonly ReplicaId[];
   /** Whether the replica is connected, and its disk is so full that it refuses even deletes. */

@@ -39,14 +39,14 @@ export function isAwaited({ absentMs, intents }: Pick<Situation, 'absentMs' | 'i
 }
 
 export function verdictOn(situation: Situation, intent: Intent): Advance | Wait {
-  // An older replica removes members without an intent.
+  // A removal through the first keyspace has no intent (../legacy/first-keyspace.ts).
   if (intent.stage !== 'removed' && situation.cluster.removed.includes(intent.id))
     return { next: { id: intent.id, state: 'leaving', stage: 'removed' } };
   return intent.state === 'joining' ? join(situation, intent) : leave(situation, intent);
 }
 
 function join(situation: Situation, intent: Joining): Advance | Wait {
-  const { intents, isOlder, isUp, records } = situation;
+  const { intents, isUp, records } = situation;
   const { id, member, stage, votes } = intent;
   const late = stage === 'awaited' ? null : waitForGroups(situation, lateGroups(situation, id));
   if (!votes && stage !== 'awaited') return late ?? { next: null };
@@ -60,8 +60,7 @@ function join(situation: Situation, intent: Joining): Advance | Wait {
     const placed = records.filter(({ assignment }) => assignment !== undefined);
     return late ?? waitForSplits(placed) ?? { next: null, records: replanned(situation, placed) };
   }
-  if (stage === 'learner' && !isOlder(id)) return late ?? { waitsFor: `${id} to catch up` };
-  if (stage === 'learner') return { next: { ...intent, stage: 'caughtUp' } };
+  if (stage === 'learner') return late ?? { waitsFor: `${id} to catch up` };
   const predecessor = leaversOf(intents).find(({ replacedBy }) => replacedBy === id);
   if (
     predecessor !== undefined &&
@@ -79,7 +78,7 @@ function leavesFirst(situation: Situation, { givesUpAfterMs, id }: Leaving): boo
 }
 
 function leave(situation: Situation, intent: Leaving): Advance | Wait {
-  const { cluster, isFull, isOlder, isUp, records } = situation;
+  const { cluster, isFull, isUp, records } = situation;
   const { givesUpAfterMs, id, stage } = intent;
   const to = (next: Leaving['stage']): Advance => ({ next: { ...intent, stage: next } });
   if (stage === 'removed') return waitForGroups(situation, lateGroups(situation, id)) ?? { next: null };
@@ -111,7 +110,7 @@ function leave(situation: Situation, intent: Leaving): Advance | Wait {
   const isSource = records.some((record) => heldBy({ ...situation, isUp: () => true }, record, id) > 0);
   if ((stage === 'handedOver' && !isSource) || membershipStatusOf(id, cluster) === 'unknown') return to('removed');
   // Such a replica cannot report, and gets here only without leaderless keyspaces.
-  if (isOlder(id) || isFull(id)) return to('removed');
+  if (isFull(id)) return to('removed');
   if (isUp(id))
     return { waitsFor: `${id} to send its clients elsewhere, and to hand over the writes that only it has` };
   return waitForReturn(situation, intent) ?? to('removed');
@@ -169,11 +168,10 @@ function moveAway(situation: Situation, intent: Leaving, planned: readonly Place
 }
 
 /** Holds a leaver that cannot record the fence, because it could acknowledge a leaderless write after any handover. */
-function waitForFence({ isFull, isOlder, leaderless }: Situation, id: ReplicaId): Wait | null {
-  if (leaderless.length === 0 || !(isOlder(id) || isFull(id))) return null;
-  const need = isOlder(id) ? `the upgrade of ${id}` : `free space on the full disk of ${id}`;
+function waitForFence({ isFull, leaderless }: Situation, id: ReplicaId): Wait | null {
+  if (leaderless.length === 0 || !isFull(id)) return null;
   return {
-    waitsFor: `${need}, so that it can hand over the writes that only it has in ${listOf(leaderless)}. To discard those, stop it and run: kvorum member remove ${id}`,
+    waitsFor: `free space on the full disk of ${id}, so that it can hand over the writes that only it has in ${listOf(leaderless)}. To discard those, stop it and run: kvorum member remove ${id}`,
     isBlocked: true,
   };
 }

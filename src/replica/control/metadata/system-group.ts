@@ -87,8 +87,6 @@ export interface SystemGroupOptions extends Pick<SplitterOptions, 'isLost' | 'on
   readonly firstKeyspace: ReconcilerOptions['firstKeyspace'];
   isUp(replica: ReplicaId): boolean;
   regionOf(replica: ReplicaId): string | null;
-  /** Whether the replica is connected, and runs a release that knows no intents. */
-  readonly isOlder: (replica: ReplicaId) => boolean;
   readonly links: ReconcilerOptions['links'];
   readonly departure: ReconcilerOptions['departure'];
   readonly disks?: ReconcilerOptions['disks'];

@@ -3,7 +3,7 @@
  *
  * Every replica reports to the system group the voters with which it has no link. The leader declares a voter dead when
  * all connected voters, a majority, have reported it for the whole time, so that one bad link moves nothing. The time
- * counts on the leader's clock and begins anew with each leader. Older releases send no reports, and so veto it.
+ * counts on the leader's clock and begins anew with each leader.
  */
 import type { GroupId, ReplicaId } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
@@ -245,7 +245,7 @@ export class DeadReplicas {
     this.#steps.run(`repair/${record.created}`, () => this.#strand(record) ?? this.#retarget(record));
   }
 
-  /** Takes the dead sources of leaderless moves out of their groups. Older releases would delete such a copy. */
+  /** Takes the dead sources of leaderless moves out of their groups. */
   #strand(record: PlacedRecord): Promise<unknown> | null {
     const { store, system } = this.#options;
     if (ENGINE_CAPABILITIES[record.config.engine].order || (system.reader.level ?? 0) < RELEASE_0_4.level) return null;

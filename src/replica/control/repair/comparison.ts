@@ -26,8 +26,7 @@ export interface ComparisonOptions extends ComparedCopiesOptions {
   readonly prng: Prng;
   /** The bytes per second that a replica hashes; with 0 it takes no part. */
   readonly rateBytes: number;
-  /** Whether the peer is connected, and knows the messages. */
-  canAsk(peer: ReplicaId): boolean;
+  isUp(peer: ReplicaId): boolean;
 }
 
 /** The progress of the passes over one group. */
@@ -130,7 +129,7 @@ export class Comparison {
   }
 
   #peersOf(member: AnyMember): readonly ReplicaId[] {
-    return votersOf(member).filter((id) => id !== this.#options.self && this.#options.canAsk(id));
+    return votersOf(member).filter((id) => id !== this.#options.self && this.#options.isUp(id));
   }
 
   #begin(member: AnyMember, nowMs: number): void {

@@ -60,7 +60,7 @@ async function openOrExplain(options: StorageOptions, topology: Topology): Promi
 }
 
 /** The directory's identity, whose address book may have replicas that the topology lacks; null if it is unreadable. */
-function identityIn({ dir, fs = nodeFileSystem }: StorageOptions): IdentityFile | null {
+export function identityIn({ dir, fs = nodeFileSystem }: Pick<StorageOptions, 'dir' | 'fs'>): IdentityFile | null {
   try {
     return readIdentity(fs, dir);
   } catch {

@@ -28,7 +28,6 @@ export interface DonorOptions {
   verify(group: GroupId): Promise<void> | null;
   /** The size of the group's checkpoint. */
   storedBytes(group: GroupId): number;
-  formsJointFloors(peer: ReplicaId): boolean;
   send(group: GroupId, response: RebuildResponse): void;
 }
 
@@ -71,7 +70,7 @@ export class Donor {
       this.#options.leadership.wish(member, 'damage', this.#options.self);
     if (id === 0) return;
     const floor = this.#floorFor(member, request);
-    const mayWitness = request.needsFloor && isSound && !floor.isInEveryQuorum && this.#options.formsJointFloors(from);
+    const mayWitness = request.needsFloor && isSound && !floor.isInEveryQuorum;
     const survivingLog = mayWitness && member.engine === 'semisync' ? survivingLogOf(member, from) : undefined;
     // A joiner that knows no members answers only as a witness: another log may already have its addition.
     if (survivingLog === undefined && member.memberships.committed.membership.voters.length === 0) return;

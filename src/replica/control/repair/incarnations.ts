@@ -48,7 +48,7 @@ export function isRetired({ replicas }: IncarnationTable, id: string, folder: st
 }
 
 /** True if the entry's directory is `folder`, has replaced it, or has had too many predecessors to tell. */
-export function descendsFrom(entry: IncarnationTable['replicas'][number], folder: string): boolean {
+function descendsFrom(entry: IncarnationTable['replicas'][number], folder: string): boolean {
   return entry.folder === folder || entry.retired.includes(folder) || entry.retired.length >= RETIRED_MAX;
 }
 

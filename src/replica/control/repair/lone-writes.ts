@@ -4,7 +4,6 @@
  */
 import type { GroupId, ReplicaId } from '../../../base/brand.js';
 import type { Prng } from '../../../base/prng.js';
-import { PEER_CAPABILITY, peerSupports } from '../../../base/releases.js';
 import type { RebuildMessage, RebuildRequest, RebuildResponse } from '../../../engines/messages.js';
 import { JOINT_FLOOR_LEVEL } from '../../../kv/feature-level.js';
 import { coreOf, isLeaderless, type AnyMember } from '../../groups/any-member.js';
@@ -90,8 +89,7 @@ export class LoneWrites {
   /** The voters that can be asked about the peer `id`. */
   #witnessesOf(id: ReplicaId): readonly ReplicaId[] {
     const { links, self } = this.#options;
-    const canAnswer = (peer: ReplicaId): boolean =>
-      peer !== id && links.connected.has(peer) && peerSupports(links, peer, PEER_CAPABILITY.surveys);
+    const canAnswer = (peer: ReplicaId): boolean => peer !== id && links.connected.has(peer) && links.isUp(peer);
     return id === self ? [] : this.#options.voters().filter(canAnswer);
   }
 

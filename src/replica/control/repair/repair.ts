@@ -2,7 +2,6 @@ import { groupLabel, type GroupId, type ReplicaId } from '../../../base/brand.js
 import type { Clock } from '../../../base/clock.js';
 import { isKvorumError, type KvorumError } from '../../../base/errors/error.js';
 import type { Prng } from '../../../base/prng.js';
-import { PEER_CAPABILITY, peerSupports } from '../../../base/releases.js';
 import type { KeyspaceConfig } from '../../../config/topology.js';
 import {
   isDigestMessage,
@@ -168,7 +167,6 @@ export class Repair {
       isSound: (group) => this.isSound(group),
       verify: (group) => storage.scrubber?.verify(group).catch((error: unknown) => host.onFailed(error)) ?? null,
       storedBytes: (group) => storage.checkpoint(group, 'none').bytes,
-      formsJointFloors: (peer) => peerSupports(this.links, peer, PEER_CAPABILITY.jointFloors),
       send: (...sent) => host.send(...sent),
     });
     this.#room = this.#createRoom(prng);
@@ -198,8 +196,7 @@ export class Repair {
       prune: (bytes) => this.#pruneSetAside(bytes),
       ask: (group, fields) => {
         for (const to of this.links.connected) {
-          if (peerSupports(this.links, to, PEER_CAPABILITY.surveys))
-            this.#host.send(group, { type: 'rebuildRequest', from: self, to, ...fields });
+          if (this.links.isUp(to)) this.#host.send(group, { type: 'rebuildRequest', from: self, to, ...fields });
         }
       },
     });
@@ -252,7 +249,7 @@ export class Repair {
       members: this.#host.members,
       rateBytes: topology.repair.scrubRateBytes,
       isSound: (group) => this.isSound(group),
-      canAsk: (peer) => this.links.connected.has(peer) && peerSupports(this.links, peer, PEER_CAPABILITY.repair),
+      isUp: (peer) => this.links.connected.has(peer) && this.links.isUp(peer),
       send: (local, message) => {
         const group = this.#host.nameFor(message.to, local);
         if (group !== null) this.links.send(message.to, [{ group, message }]);
@@ -261,7 +258,7 @@ export class Repair {
     });
   }
 
-  /** Whether this replica repairs without an operator. That needs peers of release 0.4, and a data directory. */
+  /** Whether this replica repairs without an operator. That needs a data directory. */
   get isOn(): boolean {
     const { storage, topology } = this.#options;
     return topology.repair.auto && storage.folder !== null && storage.featureLevel >= REPAIR_LEVEL;

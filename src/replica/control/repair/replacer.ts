@@ -114,7 +114,6 @@ export class Replacer {
     const table = { epoch, replicas };
     if (refusal !== '' && this.#options.admission().onDisowned(from)) return; // The table is another cluster's.
     const namesSelf = currentDirectoryId(table, self) === storage.folder || isRetired(table, self, storage.folder);
-    if (!namesSelf && this.#options.admission().shutsOut(from, table)) return;
     if (claims && links.isQuarantined(from)) this.#claims.set(from, links.folderOf(from));
     if (namesSelf || this.#isCredible(table, from)) this.#adopt(table);
     const isLeaving = this.#options.storage.repair.abandoned !== undefined;

@@ -30,15 +30,15 @@ import { withoutReports, type SplitReports } from './split-reports.js';
  * `done` and `cancelled` both replace the record by compare-and-swap, so only one of them happens. Until `done` the
  * parents have all writes, and the children serve nothing.
  */
-export function splitBegun(record: KeyspaceRecord, mayRollBack: boolean): KeyspaceRecord {
-  return { ...record, splitting: { isHeld: false, ...(mayRollBack && { mayRollBack }) } };
+export function splitBegun(record: KeyspaceRecord): KeyspaceRecord {
+  return { ...record, splitting: { isHeld: false, mayRollBack: true } };
 }
 
 export function held(record: KeyspaceRecord): KeyspaceRecord {
   return { ...record, splitting: { ...record.splitting, isHeld: true } };
 }
 
-/** Whether the split can be cancelled. Before the hold no parent is closed, so older versions can follow too. */
+/** Whether the split can be cancelled. A stored split that began beside release 0.2 can be only before the hold, which closes the parents. */
 export function mayCancel({ splitting }: KeyspaceRecord): boolean {
   return splitting !== undefined && (!splitting.isHeld || splitting.mayRollBack === true);
 }

@@ -76,12 +76,9 @@ export interface MemberOptions {
   readonly scriptReplica?: ScriptReplica | undefined;
   /** Publishes the messages of committed entries. Without it they are part of their command's result. */
   readonly backlog?: Backlog | undefined;
-  /** Whether all of `members` can store compressed batches. Without it nothing is compressed. */
-  compresses?(members: readonly ReplicaId[]): boolean;
-  /** Whether `peer` may be sent a snapshot in the format `runs`. Without it snapshots are sent as pairs. */
-  knowsRuns?(peer: ReplicaId): boolean;
-  /** Whether `peer` answers the probes of a snapshot stream. */
-  answersProbes?(peer: ReplicaId): boolean;
+  /** Whether large batches and snapshot chunks are compressed; false if absent. */
+  readonly compresses?: boolean;
+  isUp(peer: ReplicaId): boolean;
   /** Schedules a turn that drains this member. */
   wake(): void;
   /** Sends heartbeats during long work that blocks the event loop (loop/keep-alive.ts). */

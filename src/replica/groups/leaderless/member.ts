@@ -133,7 +133,7 @@ export class LeaderlessMember implements GroupMember {
     this.#kv = kv;
     const { core, fresh, hasWrites } = openEngine(options, kv, {
       admits: (batch) => this.#intake?.admits(batchBytes(batch)) !== false,
-      mayQuiesce: (members) => this.#mayQuiesce(members),
+      mayQuiesce: () => options.quiesces && !this.bounded.isInUse,
       root: () => (this.#isHalted ? null : kv.root()),
     });
     this.#core = core;
@@ -230,7 +230,7 @@ export class LeaderlessMember implements GroupMember {
     };
     const nextDot = (): Dot => ({ origin: core.origin, seq: (core.vector.get(core.origin) ?? 0) + 1 });
     return new WritePath({
-      compresses: () => options.compresses?.(core.members) === true,
+      compresses: options.compresses === true,
       reader,
       read,
       isStalled: () => this.#transfers.isStalled,
@@ -506,12 +506,6 @@ export class LeaderlessMember implements GroupMember {
     return this.#collector.hasGarbage || this.#settler.needsTicks || this.#restater.hasWork || this.#arranger.hasWork;
   }
 
-  #mayQuiesce(members: readonly ReplicaId[]): boolean {
-    const { quiescesWith } = this.#options;
-    if (quiescesWith === null || this.bounded.isInUse) return false;
-    return members.every((member) => !this.#core.isConnected(member) || quiescesWith(member));
-  }
-
   tick(ticks: number, nowMs: number): void {
     if (this.closed) return;
     this.#meetable.clear();
@@ -564,8 +558,7 @@ export class LeaderlessMember implements GroupMember {
   exchangeClocks(): void {
     if (this.closed) return;
     for (const peer of this.#core.members) {
-      if (this.#core.isConnected(peer) && this.#options.takesClockReports?.(peer) === true)
-        this.#digests.reportClockIfDue(peer, this.#collector.hasGarbage);
+      if (this.#core.isConnected(peer)) this.#digests.reportClockIfDue(peer, this.#collector.hasGarbage);
     }
   }
 

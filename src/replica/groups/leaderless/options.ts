@@ -35,10 +35,8 @@ export interface LeaderlessMemberOptions extends MemberOptions {
   /** The gossip schedule, shared by all members of a replica. */
   readonly rounds: GossipRounds;
   readonly slices: SyncSlices;
-  /** Whether the group may be quiescent with `peer` as a connected member; null if it never becomes quiescent. */
-  readonly quiescesWith: ((peer: ReplicaId) => boolean) | null;
-  /** Whether the peer accepts clock reports in a leaderless group. */
-  takesClockReports?(peer: ReplicaId): boolean;
+  /** Whether the group may become quiescent. */
+  readonly quiesces: boolean;
   readonly state: DottedOptions;
   readonly protocol: Pick<
     LeaderlessOptions,

@@ -25,8 +25,8 @@ export interface WritePathOptions extends WritesOptions, FetchingWritesOptions {
   /** The members known to have durably stored `dot`, a write of this replica. */
   holders(dot: Dot): readonly ReplicaId[];
   readonly regionOf: GroupScope['regionOf'];
-  /** Whether the members may be sent compressed batches. */
-  compresses(): boolean;
+  /** Whether large batches are compressed. */
+  readonly compresses: boolean;
   /** Whether writes wait for a memtable flush. */
   isStalled(): boolean;
   /** Whether new writes go into merge batches. */
@@ -64,7 +64,7 @@ export class WritePath extends Writes {
   #handsOver = false;
 
   constructor(options: WritePathOptions) {
-    const compressor = new BatchCompressor(options.stats, () => options.compresses());
+    const compressor = new BatchCompressor(options.stats, options.compresses);
     super({ ...options, compressor });
     this.#options = options;
     this.fetching = new FetchingWrites(options);

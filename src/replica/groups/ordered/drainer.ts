@@ -12,8 +12,7 @@ export interface DrainerOptions {
   readonly self: ReplicaId;
   readonly clock: Clock;
   readonly leaderWaitMs: number;
-  /** Whether the peer is connected and has `PEER_CAPABILITY.drains`. */
-  canAsk(peer: ReplicaId): boolean;
+  isUp(peer: ReplicaId): boolean;
   send(message: DrainMessage): void;
   /** The epoch that this member leads in a semisync group; otherwise null. */
   ledEpoch(): Term | null;
@@ -51,7 +50,7 @@ export class Drainer {
 
   /** Calls `onEnd` when the member at `peer` has drained, or cannot be asked, or has not answered in time. */
   drain(peer: ReplicaId, onEnd: () => void): void {
-    if (peer !== this.#options.self && !this.#options.canAsk(peer)) return onEnd();
+    if (peer !== this.#options.self && !this.#options.isUp(peer)) return onEnd();
     this.#waits.push({ peer, onEnd, untilMs: this.#endOfWaitMs });
     this.#options.wake();
     this.#send(peer, false);
@@ -113,6 +112,6 @@ export class Drainer {
   #send(to: ReplicaId, isDone: boolean): void {
     const message = { type: 'drain', from: this.#options.self, to, isDone } as const;
     if (to === message.from) this.onMessage(message);
-    else if (this.#options.canAsk(to)) this.#options.send(message);
+    else if (this.#options.isUp(to)) this.#options.send(message);
   }
 }

@@ -2,7 +2,6 @@ import type { Addresses } from '../../../base/addresses.js';
 import type { ReplicaId } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { MembershipPair } from '../../../engines/raft/membership.js';
-import { needsTime } from '../../../state-machine/index.js';
 import { copyOfValue } from '../../../kv/byte-writer.js';
 import type { CallWords, Command, KvReader, PutValue, ValueRef } from '../../../kv/types.js';
 import type { ChangeFeed } from '../../change-feed.js';
@@ -35,8 +34,6 @@ export interface OrderedKeyspaceOptions extends GroupKeyspaceOptions {
   readonly replicas: readonly ReplicaInfo[];
   /** A member's current addresses and region, which override `replicas`. */
   readonly addressesOf?: (id: ReplicaId) => Addresses | undefined;
-  /** Returns a replica among `members` that is known to run a version without transactions, if there is one. */
-  older?(members: readonly ReplicaId[]): ReplicaId | undefined;
   /** The error that explains why the bootstrap has been waiting for a while; null otherwise. */
   unformed?(): KvorumError | null;
 }
@@ -102,17 +99,12 @@ export abstract class OrderedKeyspace extends GroupKeyspace {
   put(key: ValueRef, value: PutValue, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
     this.checkSizes(key, value);
     const { writes } = this.#member;
-    const { ttlMs = 0 } = value;
-    const refusal =
-      this.refusal() ??
-      (ttlMs > 0 ? this.#olderMember() : null) ??
-      this.#overBound(options) ??
-      this.admitPut(key, value);
+    const refusal = this.refusal() ?? this.#overBound(options) ?? this.admitPut(key, value);
     const answered = refusal ?? this.#atLevel(waiter, options);
     if (answered instanceof KvorumError) waiter.onError(token, answered);
     else if (!this.mustWait(options)) writes.put(key, value, answered, token);
     else {
-      const copies = [copyOf(key), { ...copyOf(value), ttlMs }] as const;
+      const copies = [copyOf(key), { ...copyOf(value), ttlMs: value.ttlMs ?? 0 }] as const;
       this.whenSeen(options, answered, token, () => writes.put(...copies, answered, token));
     }
   }
@@ -129,7 +121,7 @@ export abstract class OrderedKeyspace extends GroupKeyspace {
   submit(given: Command, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
     const { writes } = this.#member;
     const command = this.#member.groupLevel.stamp(this.#member.asRetry(given));
-    const refusal = this.refusal() ?? this.#tooNew(command) ?? this.#overBound(options, command) ?? this.admit(command);
+    const refusal = this.refusal() ?? this.#overBound(options, command) ?? this.admit(command);
     const answered = refusal ?? this.#atLevel(withChannelRights(command, waiter), options);
     if (answered instanceof KvorumError) waiter.onError(token, answered);
     else if (!this.mustWait(options)) writes.submit(command, answered, token);
@@ -147,20 +139,6 @@ export abstract class OrderedKeyspace extends GroupKeyspace {
     const refusal = account === undefined || account.bound?.isSoft === true ? null : account.refusal;
     if (refusal === null || options?.ignoresBound === true) return null;
     return command === undefined || mayGrow(command) ? refusal : null;
-  }
-
-  /** Refuses a command that an older member cannot decode, because that member would stop at its entry. */
-  #tooNew(command: Command): KvorumError | null {
-    const reads = command.operations.some(({ op }) => op === 'get');
-    return command.guards === undefined && !reads && !needsTime(command) ? null : this.#olderMember();
-  }
-
-  #olderMember(): KvorumError | null {
-    const { members } = this.memberships().latest.membership;
-    const old = this.#options.older?.(members.map(({ id }) => id));
-    if (old === undefined) return null;
-    const detail = `${old} runs a version of Kvorum without transactions, and without expiry in keyspaces with a leader: upgrade all replicas`;
-    return new KvorumError('unsupported_operation', detail);
   }
 
   /**

@@ -53,8 +53,9 @@ export interface LogCheckOptions {
   log(): ComparedLog | null;
   /** The latest forced epoch in the log. */
   forcedTerm(): Term;
-  /** Whether the peer compares logs; null while it is disconnected. */
-  compares(peer: ReplicaId): boolean | null;
+  /** Whether logs are compared at all. */
+  readonly compares: boolean;
+  isUp(peer: ReplicaId): boolean;
   send(message: CompareRequest | CompareResponse): void;
   /** Passes a message on to the engine. */
   deliver(message: EngineMessage): void;
@@ -101,9 +102,8 @@ export class LogCheck {
 
   #ask(to: ReplicaId, inquiry: Inquiry, { commitIndex, lastIndex, termStarts }: ComparedLog): void {
     const options = this.#options;
-    const compares = lastIndex > 0 && options.compares(to);
-    if (compares === false) return this.#admit(to, inquiry);
-    if (compares === null) return;
+    if (lastIndex === 0 || !options.compares) return this.#admit(to, inquiry);
+    if (!options.isUp(to)) return;
     const head = { type: 'compareRequest', from: options.self, to, term: inquiry.term } as const;
     options.send({ ...head, ...summaryOf(termStarts, commitIndex), forcedTerm: options.forcedTerm() });
   }

@@ -43,10 +43,8 @@ export interface OrderedMemberOptions extends MemberOptions {
   readonly pacer?: BatchPacer | undefined;
   /** See ExecutorOptions.expectsHandover. */
   readonly expectsHandover?: (damage: KvorumError) => boolean;
-  /** See DrainerOptions.canAsk; false if absent. */
-  readonly canDrain?: (peer: ReplicaId) => boolean;
-  /** See LogCheckOptions.compares. Without it no log is compared. */
-  readonly comparesLogs?: ((peer: ReplicaId) => boolean | null) | undefined;
+  /** See LogCheckOptions.compares; false if absent. */
+  readonly comparesLogs?: boolean;
   /** Registers the member with the account of its keyspace; absent for the system group. */
   readonly openAccount?: ((holder: Holder) => PartitionAccount) | undefined;
   /** See FloorGateOptions.required; 0 if absent. */
@@ -123,8 +121,7 @@ export class MemberParts<Extra extends object> {
     this.floor = this.#createFloor(options);
     this.feed = new AppliedChanges(this.applied, options);
     this.time = this.#createTime(options);
-    const members = (): ReplicaId[] => member.memberships.latest.membership.members.map(({ id }) => id);
-    this.compressor = new BatchCompressor(member.stats, () => options.compresses?.(members()) === true);
+    this.compressor = new BatchCompressor(member.stats, options.compresses === true);
     this.disks = this.#createDisks(options);
     this.executor = this.#createExecutor(options);
     this.publisher = this.#createPublisher(options);
@@ -339,7 +336,8 @@ export class MemberParts<Extra extends object> {
       self: options.self,
       logger: options.logger,
       log: () => (this.#member.closed ? null : this.#hooks.core()),
-      compares: options.comparesLogs ?? (() => false),
+      compares: options.comparesLogs === true,
+      isUp: (peer) => options.isUp(peer),
       send: (message) => options.send(message),
       confirm: this.#confirm,
       onFailed: (error) => options.onFailed(error),
@@ -352,7 +350,7 @@ export class MemberParts<Extra extends object> {
       self: options.self,
       clock: options.clock,
       leaderWaitMs: options.leaderWaitMs ?? PARKED_MS_MAX,
-      canAsk: (peer) => options.canDrain?.(peer) === true,
+      isUp: (peer) => options.isUp(peer),
       send: (message) => options.send(message),
       ledEpoch: this.#hooks.ledEpoch,
       isIdle: () => this.#member.writes.pendingBatches === 0,

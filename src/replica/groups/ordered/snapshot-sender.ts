@@ -59,11 +59,8 @@ export interface SnapshotSenderOptions<Extra> {
   /** Called when the stream of the checkpoint at `index` has ended. */
   onSent(peer: ReplicaId, index: LogIndex, ok: boolean): void;
   nowMs(): number;
-  /** Whether all of `members` can read compressed chunks. */
-  compresses?(members: readonly ReplicaId[]): boolean;
-  /** Whether the protocol of `peer` has snapshots in the format `runs`. */
-  knowsRuns?(peer: ReplicaId): boolean;
-  answersProbes?(peer: ReplicaId): boolean;
+  /** Whether chunks are compressed; false if absent. */
+  readonly compresses?: boolean;
   readonly rateLimiter?: RateLimiter | undefined;
 }
 
@@ -117,14 +114,13 @@ export class SnapshotSender<Extra extends object = object> {
   }
 
   #begin(to: ReplicaId, term: Term, extra: Extra): void {
-    const sendsRuns = this.#options.knowsRuns?.(to) === true && !this.#needPairs.has(to);
-    const source = this.#options.store.openSnapshot(sendsRuns ? 'runs' : 'pairs');
+    const source = this.#options.store.openSnapshot(this.#needPairs.has(to) ? 'pairs' : 'runs');
     const { index, term: indexTerm } = source.mark;
     const streamId = this.#nextStreamId++;
     const from = this.#options.self;
     const head = { type: 'snapshotChunk', from, to, term, streamId, index, indexTerm, ...extra } as const;
     this.#options.logger.info('snapshot_send_started', { to, index });
-    this.#streams.begin(to, streamId, new Snapshot(source, head, this.#options.compresses?.([to]) === true));
+    this.#streams.begin(to, streamId, new Snapshot(source, head, this.#options.compresses === true));
   }
 
   onResponse({ from, ok, sequence, streamId }: SnapshotChunkResponse): void {
@@ -144,10 +140,10 @@ export class SnapshotSender<Extra extends object = object> {
    * drops chunks while it adopts the previous snapshot.
    */
   #probe(stream: ChunkStream<Chunk<Extra>, Snapshot<Extra>>, nowMs: number): void {
-    const { ended, progressMs, source, to, unacked } = stream;
+    const { ended, progressMs, source, unacked } = stream;
     const newest = unacked.at(-1);
     // A probe for the first chunk would restart the stream, and a refused one for the manifest would change the format.
-    if (newest === undefined || newest.position <= MANIFEST_CHUNK || this.#options.answersProbes?.(to) !== true) return;
+    if (newest === undefined || newest.position <= MANIFEST_CHUNK) return;
     // A probe that arrives after the installation would make the receiver discard its history again.
     if (ended && 'replaces' in newest.chunk && newest.chunk.replaces === true) return;
     if (nowMs - progressMs < Math.max(PROBE_MS, 2 * (source.probedMs - progressMs))) return;

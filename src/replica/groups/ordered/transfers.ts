@@ -72,9 +72,7 @@ export class Transfers<Extra extends object> extends StateTransfers {
       send: (chunk) => member.send(chunk),
       onSent: (peer, index, ok) => options.step({ type: 'snapshotSent', peer, index, ok }),
       nowMs: () => clock.monotonicMs(),
-      compresses: (members) => member.compresses?.(members) === true,
-      knowsRuns: (peer) => member.knowsRuns?.(peer) === true,
-      answersProbes: (peer) => member.answersProbes?.(peer) === true,
+      compresses: member.compresses === true,
       rateLimiter: member.rateLimiter,
     });
     this.receiver = new SnapshotReceiver({

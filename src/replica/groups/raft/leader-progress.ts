@@ -10,8 +10,7 @@ export interface LeaderProgressOptions {
   readonly self: ReplicaId;
   readonly clock: Pick<Clock, 'monotonicMs'>;
   raft(): Raft;
-  /** Whether the peer is connected and has `PEER_CAPABILITY.progressReports`. */
-  canAsk(peer: ReplicaId): boolean;
+  isUp(peer: ReplicaId): boolean;
   send(message: ProgressMessage): void;
   /** Suspends the leader's deferred replication. */
   sendToAll(): void;
@@ -42,7 +41,7 @@ export class LeaderProgress {
     const nowMs = clock.monotonicMs();
     if (leader === null || leader === self || nowMs - this.#askedMs < ASK_EVERY_MS) return;
     const { matched } = this;
-    if ((matched.length > 0 && matched.every((index) => index >= commitIndex)) || !this.#options.canAsk(leader)) return;
+    if ((matched.length > 0 && matched.every((index) => index >= commitIndex)) || !this.#options.isUp(leader)) return;
     this.#askedMs = nowMs;
     this.#options.send({ type: 'progress', from: self, to: leader, term, asks: true, matched: [] });
   }

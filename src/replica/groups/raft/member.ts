@@ -45,10 +45,6 @@ export interface MemberOptions extends OrderedMemberOptions {
   readonly readRounds?: Pick<SharedReadRounds, 'ask'> | undefined;
   /** The ticks by which the engine is behind the clock; they count against its lease (rule L6). */
   uncountedTicks(): number;
-  /** True for a peer of a release whose leaders base a lease on every answer to a heartbeat. */
-  assumesPromises(peer: ReplicaId): boolean;
-  /** See LeaderProgressOptions.canAsk; false if absent. */
-  reportsProgress?(peer: ReplicaId): boolean;
   /** Stops the replica like `onFailed`, but first sends this member's pending messages. */
   onFailedAfterNotice(error: KvorumError): void;
   /** Called when the role, term or leader has changed. */
@@ -99,7 +95,7 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
       self: options.self,
       clock: options.clock,
       raft: () => this.#raft,
-      canAsk: (peer) => options.reportsProgress?.(peer) === true,
+      isUp: (peer) => options.isUp(peer),
       send: (message) => options.send(message),
       sendToAll: () => this.sendToAll(),
     });
@@ -245,16 +241,9 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
       if (message.wantsCommit === true) this.step({ type: 'expedite', peer: message.from });
       return this.#stepQuietly({ type: 'message', message });
     }
-    if (message.type === 'heartbeat' && message.quiesce === true && this.#owesPromise(message.from))
-      return this.step({ type: 'message', message: { ...message, quiesce: false } });
     if (message.type === 'readIndexRequest' && !this.#logExpiries()) return; // The follower will repeat its request.
     this.step({ type: 'message', message });
     if (message.type === 'snapshotChunkResponse') this.transfers.onResponse(message);
-  }
-
-  /** True if even an offer of quiescence must be answered with a promise, and so declined. */
-  #owesPromise(leader: ReplicaId): boolean {
-    return this.#options.raft.leaseReads && this.#options.assumesPromises(leader);
   }
 
   /**

@@ -54,8 +54,7 @@ export interface SharedReadRoundsOptions {
   readonly prng: Prng;
   /** The time after which an unanswered request counts as refused. */
   readonly timeoutMs: number;
-  /** True if the peer is connected and knows shared rounds. */
-  canAsk(peer: ReplicaId): boolean;
+  isUp(peer: ReplicaId): boolean;
   /** The group's name in messages to the peer; null if the peer is not a member. */
   nameFor(peer: ReplicaId, group: GroupId): GroupId | null;
   /** The raft member that a name in the peer's messages refers to. */
@@ -123,7 +122,7 @@ export class SharedReadRounds {
   }
 
   #canAsk(peer: ReplicaId, group: GroupId): boolean {
-    return (this.#open.has(peer) || this.#options.canAsk(peer)) && this.#options.nameFor(peer, group) !== null;
+    return (this.#open.has(peer) || this.#options.isUp(peer)) && this.#options.nameFor(peer, group) !== null;
   }
 
   #add(peer: ReplicaId, question: Question, index: LogIndex): void {

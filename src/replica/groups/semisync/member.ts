@@ -150,7 +150,6 @@ export class SemisyncMember extends OrderedMember<SemisyncEvent, SemisyncEffects
       ...shared,
       core,
       memberships: () => this.memberships,
-      isOld: (peer) => options.isOld?.(peer) ?? false,
     });
     this.#digests = new Digests({
       clock,

@@ -20,8 +20,6 @@ export interface MembersPathOptions {
   core(): Pick<Semisync, 'leader'> | null;
   step(event: SemisyncEvent): void;
   memberships(): MembershipPair;
-  /** True if the peer is connected and its version lacks semisync membership changes. */
-  isOld(peer: ReplicaId): boolean;
 }
 
 interface Pending {
@@ -53,7 +51,7 @@ export class MembersPath {
 
   /** Adds or removes a member. Semisync has no learners, so promoting a member changes nothing. */
   change(request: MembershipRequest, timeoutMs: number): Promise<MembershipResult> {
-    const refusal = this.#refusal(request);
+    const refusal = this.#refusal();
     if (refusal !== null) return Promise.reject(refusal);
     if (request.op === 'promote') return this.#promoted(request.replica);
     const replica = request.op === 'add' ? request.member.id : request.replica;
@@ -74,20 +72,13 @@ export class MembersPath {
     });
   }
 
-  #refusal(request: MembershipRequest): KvorumError | null {
+  #refusal(): KvorumError | null {
     const { self } = this.#options;
     const leader = this.#options.core()?.leader ?? null;
     if (this.#stopped !== null) return this.#stopped;
     if (leader !== self) return leader === null ? new KvorumError('no_leader') : notLeader(leader);
     if (this.#pending.size >= PENDING_MAX) return new KvorumError('busy', 'Too many changes of members are waiting');
-    const added = request.op === 'add' ? [request.member.id] : [];
-    const { voters } = this.#options.memberships().latest.membership;
-    const old = [...voters, ...added].find((id) => this.#options.isOld(id));
-    if (old === undefined) return null;
-    return new KvorumError(
-      'unsupported_by_engine',
-      `${old} runs a version without semisync membership changes: upgrade it`,
-    );
+    return null;
   }
 
   #promoted(replica: ReplicaId): Promise<MembershipResult> {

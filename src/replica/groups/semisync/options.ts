@@ -1,4 +1,3 @@
-import type { ReplicaId } from '../../../base/brand.js';
 import { LIMITS } from '../../../base/limits.js';
 import type { Prng } from '../../../base/prng.js';
 import type { SemisyncKeyspaceConfig, Topology } from '../../../config/topology.js';
@@ -59,8 +58,6 @@ export interface SemisyncMemberOptions extends OrderedMemberOptions {
   readonly isFounder?: boolean;
   /** True for a partition that moves between replicas. Otherwise the members follow those of the cluster. */
   readonly isPlaced?: boolean;
-  /** True if the peer is connected and its version lacks semisync membership changes. */
-  isOld?(peer: ReplicaId): boolean;
   /** The write quorum in the topology, which the first leader writes to the log. */
   readonly writeQuorum: number;
   readonly lostWrites: LostWritesStore;

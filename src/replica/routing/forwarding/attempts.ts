@@ -21,12 +21,7 @@ export interface ForwardingHost {
   holders(group: GroupId): readonly ReplicaId[];
   /** Whether this replica now leads the group, so that it sends waiting requests to itself; never, if absent. */
   leads?(group: GroupId): boolean;
-  /** Whether the replica is connected and its peer protocol supports forwarding. */
-  canAsk(replica: ReplicaId): boolean;
-  /** Whether the replica runs forwarded read calls; if absent, all replicas do. */
-  runsCalls?(replica: ReplicaId): boolean;
-  /** Whether the replica is connected and answers polls for changed keys; if absent, none does. */
-  canPoll?(replica: ReplicaId): boolean;
+  isUp(replica: ReplicaId): boolean;
   /** Sends due heartbeats while a large reply is decoded. */
   readonly keepAlive?: () => void;
   /** Hands a message to the peer link. If the link refuses it, Forwarder.onDropped is called. */

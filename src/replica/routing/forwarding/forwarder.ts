@@ -29,8 +29,6 @@ interface Forwarded {
 
 interface Read extends Forwarded {
   refusal: KvorumError | null;
-  /** Encodes the request for a replica that does not run calls; undefined if the read has no call. */
-  readonly withoutCall: (() => Uint8Array) | undefined;
   /** Whether the group has been replaced, so that no holder will serve the read. */
   readonly isObsolete: (() => boolean) | undefined;
   readonly members: HolderRotation;
@@ -94,10 +92,13 @@ export class Forwarder {
   #nextRoundMs = 0;
   /** The peers that are shutting down, each with the expiry of its notice in case the link outlasts the shutdown. */
   readonly #stoppingUntilMs = new Map<ReplicaId, number>();
+  /** Unlike `#host.isUp`, also true for a peer that is shutting down. */
+  readonly #isUp: (peer: ReplicaId) => boolean;
   #stopped: KvorumError | null = null;
 
   constructor(host: ForwardingHost) {
-    this.#host = { ...host, canAsk: (peer) => host.canAsk(peer) && !this.isStopping(peer) };
+    this.#isUp = (peer) => host.isUp(peer);
+    this.#host = { ...host, isUp: (peer) => host.isUp(peer) && !this.isStopping(peer) };
     this.#attempts = new Attempts(host);
   }
 
@@ -120,7 +121,7 @@ export class Forwarder {
   }
 
   canPoll(holder: ReplicaId): boolean {
-    return holder === this.self || this.#host.canPoll?.(holder) === true;
+    return holder === this.self || this.#isUp(holder);
   }
 
   #noteServed(group: GroupId, holder: ReplicaId, ending: AttemptOutcome): void {
@@ -153,7 +154,6 @@ export class Forwarder {
     body: Uint8Array,
     waitMs: number | undefined,
     onAnswer: Read['onAnswer'],
-    withoutCall?: Read['withoutCall'],
     isObsolete?: Read['isObsolete'],
   ): void {
     if (this.#stopped !== null) return onAnswer({ kind: 'error', error: this.#stopped });
@@ -161,7 +161,6 @@ export class Forwarder {
     this.#ask(group, {
       ...this.#forwarded(body, waitMs, onAnswer),
       members,
-      withoutCall,
       isObsolete,
       refusal: null,
       damage: null,
@@ -220,9 +219,7 @@ export class Forwarder {
       return;
     }
     const onEnd = (ending: AttemptOutcome): void => this.#onReadEnd(group, read, to, ending);
-    const { body, deadlineMs, withoutCall } = read;
-    const isOlder = withoutCall !== undefined && to !== this.self && this.#host.runsCalls?.(to) === false;
-    this.#attempts.begin({ group, to, deadlineMs, onEnd }, isOlder ? withoutCall() : body);
+    this.#attempts.begin({ group, to, deadlineMs: read.deadlineMs, onEnd }, read.body);
   }
 
   /** Handles the outcome of a read attempt. Reads are idempotent, so they are retried after a lost link too. */
@@ -355,7 +352,7 @@ export class Forwarder {
 
   /** Keeps further requests away from a peer, since a write that meets the closing link would have an unknown outcome. */
   onPeerStopping(peer: ReplicaId): void {
-    if (!this.#host.canAsk(peer) && !this.isStopping(peer)) return; // No loss of the link would end the notice.
+    if (!this.#isUp(peer)) return; // No loss of the link would end the notice.
     this.#stoppingUntilMs.set(peer, this.#host.clock.monotonicMs() + this.#host.requestTimeoutMs);
   }
 
@@ -453,7 +450,7 @@ class HolderRotation {
   }
 
   #isFree(replica: ReplicaId): boolean {
-    return replica !== this.#host.self && !this.#refused.has(replica) && this.#host.canAsk(replica);
+    return replica !== this.#host.self && !this.#refused.has(replica) && this.#host.isUp(replica);
   }
 
   /** Records a refusal and its hints; `error` is null if the replica could not be reached. */

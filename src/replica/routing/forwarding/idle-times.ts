@@ -1,6 +1,6 @@
 /**
  * The idle time of a key at the other replicas, each of which records only the uses by its own clients. The question is
- * a read of no group. A release before 0.9 takes it for a catch-up probe, and answers with an error, which is ignored.
+ * a read of no group.
  */
 import { latin1ToBytes } from '../../../../native-like/bytes/index.js';
 import type { ReplicaId, Revision } from '../../../base/brand.js';

@@ -148,10 +148,6 @@ export class PartialReader implements KvReader {
     onProgress?: () => void,
   ) {
     const reverse = range?.reverse === true;
-    if (reverse && !state.reverse) {
-      const detail = 'A replica that holds a partition runs an older version, which cannot list in reverse: upgrade it';
-      throw new KvorumError('unsupported_operation', detail);
-    }
     this.reply = isGiven(state.reply) ? readReplies(state.reply, onProgress)[0] : undefined;
     this.onProgress = onProgress;
     this.#fetched = new Set(keys);

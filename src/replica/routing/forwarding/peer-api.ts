@@ -1,5 +1,4 @@
 import type { ReplicaId } from '../../../base/brand.js';
-import { PEER_CAPABILITY, peerSupports, versionSupports } from '../../../base/releases.js';
 import type { Transport } from '../../../transport/transport.js';
 import type { ApiFailure, ApiHandler, ApiRequest, ApiResponse, PeerApi } from '../../router.js';
 import type { AttemptOutcome } from './attempts.js';
@@ -9,7 +8,7 @@ import { encodeApiRequest, NO_GROUP } from './request.js';
 
 export interface PeerLinkApiOptions {
   readonly self: ReplicaId;
-  readonly transport: Pick<Transport, 'status' | 'versionOf'>;
+  readonly transport: Pick<Transport, 'isUp'>;
   readonly forwarder: Forwarder;
   readonly requests: ForwardedRequests;
   /** Whether the cluster is bootstrapped; peer messages are dropped until then. */
@@ -34,20 +33,9 @@ export class PeerLinkApi implements PeerApi {
     this.#options.requests.apiHandler = handler;
   }
 
-  isSupportedBy(replica: ReplicaId): boolean {
-    if (this.#isConnected(replica)) return true;
-    const link = this.#options.transport.status().find(({ peer }) => peer === replica);
-    return versionSupports(link?.version, PEER_CAPABILITY.apiRequests);
-  }
-
-  #isConnected(replica: ReplicaId): boolean {
-    return (
-      replica === this.#options.self || peerSupports(this.#options.transport, replica, PEER_CAPABILITY.apiRequests)
-    );
-  }
-
   ask(to: ReplicaId, request: ApiRequest, timeoutMs: number, done: (outcome: ApiResponse | ApiFailure) => void): void {
-    if (!this.#isConnected(to)) return done({ failed: 'the peer link is down', sent: false });
+    const { self, transport } = this.#options;
+    if (to !== self && !transport.isUp(to)) return done({ failed: 'the peer link is down', sent: false });
     if (!this.#options.isAdmitted()) return done({ failed: 'the cluster is not bootstrapped', sent: false });
     if (this.#options.forwarder.isStopping(to)) return done({ failed: 'the replica is shutting down', sent: false });
     this.pending++;

@@ -271,9 +271,7 @@ export class RemotePartition implements Keyspace {
       onAnswer(answer, holder);
       this.isAnswering = false;
     };
-    const { call, ...options } = request.options;
-    const withoutCall = call === undefined ? undefined : (): Uint8Array => encodeRequest({ ...request, options });
-    this.#forwarder.read(this.group, body, options.waitMs, observed, withoutCall, () => this.#isRetired);
+    this.#forwarder.read(this.group, body, request.options.waitMs, observed, () => this.#isRetired);
   }
 
   /** Notes the epoch of an answer. Must precede the waiter's callback, in which session tokens read the epoch. */

@@ -17,8 +17,6 @@ export interface LineageTrackerOptions {
   readonly waitMs: number;
   /** Whether the cluster has a system group, and so will get an identity. */
   readonly hasIdentity: boolean;
-  /** Whether some replica runs a version before peer protocol 7. */
-  hasOlderPeers(): boolean;
 }
 
 /**
@@ -56,13 +54,6 @@ export class LineageTracker implements KeyspaceLineage {
   /** The error for requests after the keyspace was dropped; null while it exists. */
   get ended(): KvorumError | null {
     return this.#ended;
-  }
-
-  /**
-   * Older replicas refuse watch ids and cursors that name a history, so none are given out during a rolling upgrade.
-   */
-  get hasOlderPeers(): boolean {
-    return this.#options.hasOlderPeers();
   }
 
   /** The parents of the last split; null if it was too long ago, or there was none since the replica started. */
@@ -133,7 +124,7 @@ export class LineageTracker implements KeyspaceLineage {
    */
   whenIdentified(then: () => void): void {
     const isKnown = (): boolean => this.history.cluster !== null;
-    if (isKnown() || !this.#options.hasIdentity || this.hasOlderPeers || this.#waiting >= WAITING_MAX) then();
+    if (isKnown() || !this.#options.hasIdentity || this.#waiting >= WAITING_MAX) then();
     else this.#until(isKnown, undefined, then);
   }
 

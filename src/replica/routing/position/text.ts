@@ -14,17 +14,12 @@ export { historyText };
  *   <mark>,<mark>,…@<cluster>.<created>.<partitions>[.k<first> | .p<first>][~<key>]
  *
  * A mark is `<revision>` or `<revision>-<epoch>`. The marks belong to consecutive partitions, starting at `first` if
- * they do not cover all. Versions before peer protocol 7 write and read only the marks: a bare id.
- *
- * A single mark does not show the partition count, which a watch of one partition needs to resume after a split. Its
- * bare id therefore begins with n + 1 zeros for 2^n partitions, which those versions read as part of the revision.
+ * they do not cover all. A client that resumes from a revision sends only the marks: a bare id.
  */
 export interface PositionId {
   readonly marks: readonly Mark[];
   /** The part of the id after `@`; null for a bare id. */
   readonly frame: IdFrame | null;
-  /** The partition count that the leading zeros of a bare id with one mark stand for. */
-  readonly partitions?: number;
 }
 
 export type Mark = Seen & { readonly revision: Revision };
@@ -42,9 +37,6 @@ export interface IdFrame {
 }
 
 const MARK = /^(\d{1,16})(?:-(\d{1,16}))?$/;
-/** The most digits of a revision that every version reads. */
-const DIGITS_MAX = 16;
-const PADDING = /^0+(?=\d)/;
 const FRAME = /^([0-9a-f]{0,32})\.(\d{1,15})\.(\d{1,4})(?:\.([kp])(\d{1,4}))?(?:~([\w-]*))?$/;
 
 export function markText({ epoch, revision }: Mark): string {
@@ -58,18 +50,10 @@ export function frameText({ first, history, isOfPartition, partitions, unsent }:
   return `@${historyText(history)}.${partitions}${range}${state}`;
 }
 
-/** Formats the id of a position in all partitions; a bare id if `lineage` is null. */
-export function wholeId(marks: readonly Mark[], lineage: Lineage | null): string {
+/** Formats the id of a position in all partitions. */
+export function wholeId(marks: readonly Mark[], { history, partitions }: Lineage): string {
   const bare = marks.map(markText).join(',');
-  if (lineage === null) return bare;
-  const { history, partitions } = lineage;
   return bare + frameText({ history, partitions, first: 0, isOfPartition: false, unsent: null }, marks.length);
-}
-
-/** Formats the bare id of one partition's mark with the partition count; null if older versions could not read it. */
-export function paddedId(mark: string, partitions: number): string | null {
-  const id = '0'.repeat(Math.log2(partitions) + 1) + mark;
-  return (id.includes('-') ? id.indexOf('-') : id.length) <= DIGITS_MAX ? id : null;
 }
 
 /** Parses an id; null if the text is not a valid one. */
@@ -78,10 +62,7 @@ export function parseId(text: string): PositionId | null {
   const texts = list.split(',');
   const marks = texts.flatMap((each) => parseMark(each) ?? []);
   if (rest.length > 0 || marks.length < texts.length || !isLayout(marks.length)) return null;
-  if (framed === undefined) {
-    const partitions = 2 ** ((PADDING.exec(list)?.[0].length ?? 0) - 1);
-    return { marks, frame: null, ...(marks.length === 1 && isLayout(partitions) && { partitions }) };
-  }
+  if (framed === undefined) return { marks, frame: null };
   const frame = parseFrame(framed);
   return frame === null || frame.first + marks.length > frame.partitions ? null : { marks, frame };
 }

@@ -50,8 +50,6 @@ export interface GroupRouteOptions {
   readonly scheduler: Pick<Scheduler, 'after'>;
   /** The holds of this replica's routes. */
   readonly switching: Set<Hold>;
-  /** Whether the replica serves forwarded requests for partitions that every replica holds. */
-  canAsk(replica: ReplicaId): boolean;
   /** Called when the local member has begun or ceased to serve, and with it `feed` has changed. */
   onSwitched(): void;
 }
@@ -321,9 +319,7 @@ export class GroupRoute implements PartitionKeyspace {
     if (!this.#forwardsToLeader) return 'member';
     const leader = keyspace.leader();
     if (leader === null) return keyspace.refusal() === null ? 'unknown' : 'member';
-    return leader.isSelf || (this.#config.placement === undefined && !this.#options.canAsk(leader.id))
-      ? 'member'
-      : 'peer';
+    return leader.isSelf ? 'member' : 'peer';
   }
 
   /** The keyspace of the local member, if it takes the next write. */

@@ -1,9 +1,7 @@
 import type { ReplicaId } from '../../../base/brand.js';
 import { systemClock, type Clock } from '../../../base/clock.js';
-import { PEER_CAPABILITY, type Capability } from '../../../base/releases.js';
 import { imitatesSentinel } from '../../../base/sentinel-events.js';
 import { FRAME_BODY_BYTES_MAX } from '../../../wire/protocol.js';
-import { parseEventStream } from '../../committed-messages.js';
 import { MessageBacklog, type Audience } from './backlog.js';
 import type { MessagePosition, PublishedBody } from './codec.js';
 import { SUBSCRIPTION_LIMITS } from './costs.js';
@@ -42,7 +40,7 @@ export interface PubSubPeers {
   /** Like `whenKnown`, once the messages that were sent so far have arrived. */
   whenDelivered(done: () => void): boolean;
   /** Sends a message to those of the given replicas that have the capability, copying the payload. */
-  publish(message: PublishedBody, to: ReadonlySet<ReplicaId>, position?: MessagePosition, needs?: Capability): void;
+  publish(message: PublishedBody, to: ReadonlySet<ReplicaId>, position?: MessagePosition): void;
   /** The connected peers that neither send keyspace events, nor expect them from others. */
   readonly withoutEvents: ReadonlySet<ReplicaId>;
 }
@@ -112,12 +110,7 @@ export class PubSub {
     const isForOne = typeof audience === 'object';
     if (!isForOne) this.#deliverOnce(message, position, here);
     if (audience !== 'local' && (isForOne ? replicas.has(audience.peer) : replicas.size > 0))
-      this.peers?.publish(
-        message,
-        isForOne ? new Set([audience.peer]) : replicas,
-        position,
-        neededFor(position, audience),
-      );
+      this.peers?.publish(message, isForOne ? new Set([audience.peer]) : replicas, position);
     this.#onSteps(1 + count);
   }
 
@@ -159,10 +152,4 @@ export class PubSub {
       });
     }
   }
-}
-
-/** An older peer would deliver a keyspace event beside its own, and a still older one any copy. */
-function neededFor({ group }: MessagePosition, audience: Audience): Capability {
-  if (parseEventStream(group) !== null) return PEER_CAPABILITY.keyspaceEvents;
-  return audience === 'all' ? PEER_CAPABILITY.pubsub : PEER_CAPABILITY.messagePositions;
 }

@@ -1,5 +1,5 @@
 import { groupId, type ReplicaId } from '../../../base/brand.js';
-import { PEER_CAPABILITY, peerSupports, type Capability } from '../../../base/releases.js';
+import { PEER_CAPABILITY, peerSupports } from '../../../base/releases.js';
 import { systemScheduler, type Scheduler } from '../../../base/scheduler.js';
 import { isPubSubMessage, type PubSubMessage, type Subscribed } from '../../../engines/messages.js';
 import type { Envelope, Transport, TransportHandlers } from '../../../transport/transport.js';
@@ -13,6 +13,7 @@ import {
   type MessagePosition,
   type PublishedBody,
 } from './codec.js';
+import { parseEventStream } from '../../committed-messages.js';
 import type { PubSub, PubSubPeers } from './pubsub.js';
 import type { SubscribedName } from './subscriptions.js';
 
@@ -44,8 +45,6 @@ interface Lane {
   envelopes: Envelope[];
   /** The cost of `envelopes`. */
   bytes: number;
-  /** Whether the peer acknowledges subscriptions, which older versions do not. */
-  readonly acknowledges: boolean;
   /** The sequence number whose acknowledgement proves that the peer has all messages so far. */
   afterMessages: number;
   /** The last local sequence number sent to the peer; `acknowledged` is the last one that it has confirmed. */
@@ -79,7 +78,7 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
   readonly #self: ReplicaId;
   readonly pubsub: PubSub;
   readonly #scheduler: Scheduler;
-  /** The state of each connected peer that supports pub/sub. */
+  /** The state of each connected peer. */
   readonly #lanes = new Map<ReplicaId, Lane>();
   /** Peers that must be sent all subscriptions, not only the changes. */
   readonly #uninformed = new Map<ReplicaId, { readonly ask: boolean }>();
@@ -113,7 +112,7 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
         else handlers.onMessages(from, envelopes);
       },
       onPeerUp: (peer) => {
-        if (peerSupports(this.inner, peer, PEER_CAPABILITY.pubsub)) this.#onPeerUp(peer);
+        this.#onPeerUp(peer);
         handlers.onPeerUp(peer);
       },
       onPeerDown: (peer, reason) => {
@@ -134,7 +133,6 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
     this.#lanes.set(peer, {
       envelopes: [],
       bytes: 0,
-      acknowledges: peerSupports(this.inner, peer, PEER_CAPABILITY.subscriptionAcks),
       afterMessages: 0,
       sent: 0,
       acknowledged: 0,
@@ -245,7 +243,7 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
   /** The links whose acknowledgement is still waited for. */
   #awaited({ lanes, sequence }: Pick<Waiter, 'lanes' | 'sequence'>): readonly Lane[] {
     return [...this.#lanes.values()].filter(
-      (lane) => lane.acknowledges && !lane.isLate && lane.acknowledged < sequence && lanes?.includes(lane) !== false,
+      (lane) => !lane.isLate && lane.acknowledged < sequence && lanes?.includes(lane) !== false,
     );
   }
 
@@ -269,13 +267,15 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
     this.#scheduleFlush();
   }
 
-  publish(message: PublishedBody, to: ReadonlySet<ReplicaId>, position?: MessagePosition, needs?: Capability): void {
+  publish(message: PublishedBody, to: ReadonlySet<ReplicaId>, position?: MessagePosition): void {
     const body = encodePublished(message, position);
     const id = ++this.#count;
+    // An older peer would deliver a keyspace event beside its own.
+    const isEvent = position !== undefined && this.withoutEvents.size > 0 && parseEventStream(position.group) !== null;
     let isFull = false;
     for (const peer of to) {
+      if (isEvent && this.withoutEvents.has(peer)) continue;
       const lane = this.#lanes.get(peer);
-      if (lane !== undefined && needs !== undefined && !peerSupports(this.inner, peer, needs)) continue;
       if (lane === undefined || lane.bytes + this.inner.queuedBytes(peer) > QUEUE_BYTES_MAX) {
         this.stats.dropped++;
         continue;
@@ -318,7 +318,7 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
   #inform(peer: ReplicaId, lane: Lane, changes: readonly SubscribedName[], mayAsk: boolean): boolean {
     const all = this.#uninformed.get(peer);
     if (all !== undefined) lane.sent = lane.acknowledged;
-    const isAsked = mayAsk && lane.acknowledges && lane.sent < this.#sequence;
+    const isAsked = mayAsk && lane.sent < this.#sequence;
     if (all === undefined && changes.length === 0 && !isAsked && lane.owed === 0) return true;
     const names = all === undefined ? changes : this.pubsub.subscriptions.own();
     const envelopes = inChunks(names).map((chunk, at, chunks) => {

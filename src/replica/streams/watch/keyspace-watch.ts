@@ -8,7 +8,7 @@ import { asWatched } from '../../../kv/locks.js';
 import type { KeyString, KvReader, ScanPage } from '../../../kv/types.js';
 import { MergedReader } from '../../routing/partitioned/merged-reader.js';
 import { lineageOf } from '../../routing/position/position.js';
-import { frameText, markText, paddedId } from '../../routing/position/text.js';
+import { frameText, markText } from '../../routing/position/text.js';
 import type { Keyspace, Lineage } from '../../router.js';
 import { rangeFrom } from './filter.js';
 import { hubOf, type Watch, type Watcher, type WatchHub } from './hub.js';
@@ -127,9 +127,8 @@ export class KeyspaceWatch {
   #sink: WatchSink | null = null;
   #stopListening: (() => void) | undefined;
   #unsent: KeyString | null;
-  /** The suffix of an event id that is not bare, after the marks. */
+  /** The suffix of an event id, after the marks. */
   #frame = '';
-  #isBare = false;
   #isBlocked = false;
   #isStepping = false;
   #wasLed = true;
@@ -195,10 +194,7 @@ export class KeyspaceWatch {
   }
 
   get #id(): string {
-    const marks = this.#marks.join(',');
-    if (!this.#isBare) return marks + this.#frame;
-    if (this.#options.partition === undefined) return marks;
-    return paddedId(marks, this.#lineage.partitions) ?? marks + this.#frame;
+    return this.#marks.join(',') + this.#frame;
   }
 
   /** Advances the id to the revisions that have been processed, including those without watched changes. */
@@ -207,9 +203,6 @@ export class KeyspaceWatch {
     const { keyspace, partition } = this.#options;
     const isOfPartition = partition !== undefined;
     const count = this.#marks.length;
-    // Older replicas accept only bare ids, which cannot express an unfinished state or a partition that has children.
-    const needsFrame = this.#unsent !== null || (isOfPartition && (count > 1 || this.#isSplit));
-    this.#isBare = !needsFrame && keyspace.lineage?.hasOlderPeers !== false;
     const { history } = lineageOf(keyspace);
     const frame = {
       history,

@@ -50,7 +50,7 @@ export function findStart(
   const id = after === undefined ? null : parseId(after);
   const refusal = after !== undefined && id === null ? foreignId() : contradiction(request);
   if (refusal !== null) return fail(refusal);
-  const position = id === null ? null : positionOf(id, request);
+  const position = id === null ? null : positionOf(id);
   const layout = { history: null, partitions: request.partitions ?? 1, marks: new Map() };
   const refuse = (error: KvorumError): void =>
     confirmLayout(keyspace, (isSame) => (isSame ? fail(error) : findStart(request, done, fail)), fail);
@@ -109,14 +109,11 @@ function contradiction({ from, keyspace, partition, partitions, state }: WatchRe
   );
 }
 
-/** Converts an id to a position; null for a bare id with one mark, unless its partition and their count are known. */
-function positionOf({ frame, marks, partitions }: PositionId, request: WatchRequest): Position | null {
+/** Converts an id to a position; null for a bare revision, which names neither its partition nor their count. */
+function positionOf({ frame, marks }: PositionId): Position | null {
   const from = (first: number): Marks => new Map(marks.map((mark, at) => [first + at, mark]));
   if (frame !== null) return { history: frame.history, partitions: frame.partitions, marks: from(frame.first) };
-  if (marks.length > 1) return { history: null, partitions: marks.length, marks: from(0) };
-  if (partitions === undefined || request.partition === undefined) return null;
-  const first = Math.floor((request.partition * partitions) / (request.partitions ?? partitions));
-  return { history: null, partitions, marks: from(first) };
+  return marks.length > 1 ? { history: null, partitions: marks.length, marks: from(0) } : null;
 }
 
 function startAt(request: WatchRequest, id: PositionId | null, located: Marks | null): WatchStart | KvorumError {
@@ -188,12 +185,12 @@ function rangeOf(
 function layoutOfPartition(id: PositionId | null): number | undefined {
   if (id === null) return undefined;
   const { frame, marks } = id;
-  if (frame === null) return marks.length > 1 ? marks.length : id.partitions;
+  if (frame === null) return marks.length > 1 ? marks.length : undefined;
   return frame.isOfPartition ? frame.partitions / marks.length : frame.partitions;
 }
 
 /**
- * Whether an id without a partition count, as versions before 0.4 issue it, may be from before a recent split. The
+ * Whether a bare revision, which shows no partition count, may be from before a recent split. The
  * partition's number then stands for other keys than it does now.
  */
 function mayBeOfParent(id: PositionId | null, { lineage }: Keyspace, partition: number): boolean {

@@ -40,7 +40,6 @@ function emptyWithLayout(unwritten: Unwritten, lineage: KeyspaceLineage): Keyspa
       scheduler: backgroundScheduler,
       waitMs: 0,
       hasIdentity: false,
-      hasOlderPeers: () => lineage.hasOlderPeers,
     },
   );
   const partitions = { groups, hashSeed, arePlaced: false, of: (key: string) => like.partitions?.of(key) ?? 0 };

@@ -53,7 +53,7 @@ async function watch(
     let isOpen = false;
     const problem = await readEvents(watchPath(keyspace, prefix, after), signal, ({ data, id }) => {
       if (!isOpen) listener.onState('watch', null);
-      [isOpen, failures, after] = [true, 0, id];
+      [isOpen, failures, after] = [true, 0, id ?? after];
       const { changes = [] } = JSON.parse(data) as { readonly changes?: typeof pending };
       pending = [...pending, ...changes].slice(-CHANGES_MAX);
     });

@@ -178,27 +178,6 @@ async function samplerAt(t: Test, answer: (url: string) => unknown): Promise<() 
   return () => sampler.refresh(replica, false).then(() => sampler.observation);
 }
 
-t.test('an older replica is asked for its status until it restarts', async (t) => {
-  const asked: string[] = [];
-  const {
-    members: _members,
-    requests: _requests,
-    journal: _journal,
-    events: _events,
-    ...status
-  } = { ...own, id: 'n2' };
-  const refresh = await samplerAt(t, (url) => (asked.push(url), url === '/status' ? status : undefined));
-  await refresh();
-  t.hasStrict(await refresh(), { sample: { id: 'n2', ready: true }, rates: null });
-  status.uptime_ms = 1;
-  await refresh();
-  await refresh();
-  t.strictSame(
-    asked.map((url) => url === '/status'),
-    [false, true, true, true, false, true],
-  );
-});
-
 t.test('the answer of another server is no sample, and the events of the replica are kept', async (t) => {
   const answers: unknown[] = [{ ...own, id: 'n2' }, own, { ...own, id: 'n2', cluster: 'other' }, null];
   const refresh = await samplerAt(t, () => answers.shift());

@@ -109,14 +109,6 @@ t.test('administrative calls travel over the peer link, and are audited', async 
   t.strictSame(proxied, []);
 });
 
-t.test('an older replica is asked at its HTTP port', async (t) => {
-  const api = assertDefined(n1.router.peerApi, 'n1 has peers');
-  api.isSupportedBy = () => false;
-  t.teardown(() => void Reflect.deleteProperty(api, 'isSupportedBy'));
-  t.matchStrict(await ask(n1, 'PUT', '/kvs/old', { value: 'v' }), { status: 201 });
-  t.strictSame(proxied.splice(0), ['/kvs/old']);
-});
-
 t.test('/kvs is forwarded, and refused while its replica is down', async (t) => {
   const put = await ask(n1, 'PUT', '/kvs/k', { value: 'v' });
   t.hasStrict(put, { status: 201, headers: { 'x-kvorum-forwarded-to': 'n3' } });

@@ -49,7 +49,7 @@ t.test('a read that has waited is refused if its right went meanwhile', async (t
 });
 
 t.test('requests without a login count against their address', async (t) => {
-  const quota = new Quota({ requestsPerSecond: 1, bytesPerSecond: null, connections: null }, 'secret');
+  const quota = new Quota({ requestsPerSecond: 1, bytesPerSecond: null, connections: null });
   const app = await createHttpApp({ access: accessWith(ALL), quota });
   t.teardown(() => app.close());
   const answers = await Promise.all(Array.from({ length: 30 }, () => app.ask('GET', '/kv/a')));

@@ -8,7 +8,7 @@ import { Quota } from '../../../../src/access/quota.js';
 import { throttleStream } from '../../../../src/api/http/middleware/throttle.js';
 
 t.test('a stream counts against the byte rate, and is held back beyond it', async (t) => {
-  const quota = new Quota({ requestsPerSecond: null, bytesPerSecond: 1024, connections: null }, 'secret');
+  const quota = new Quota({ requestsPerSecond: null, bytesPerSecond: 1024, connections: null });
   const corked: unknown[] = [];
   const server = createServer((_request, response) => {
     throttleStream(response, quota, () => 'ann');
@@ -33,7 +33,7 @@ t.test('a stream counts against the byte rate, and is held back beyond it', asyn
 
 for (const pieceBytes of [1000, 70_000]) {
   t.test(`a throttled writer of ${pieceBytes} bytes at a time is told to resume`, async (t) => {
-    const quota = new Quota({ requestsPerSecond: null, bytesPerSecond: 1024, connections: null }, 'secret');
+    const quota = new Quota({ requestsPerSecond: null, bytesPerSecond: 1024, connections: null });
     t.capture(quota, 'bytesWaitMs', () => 20);
     const pieces = Array.from({ length: 280_000 / pieceBytes }, (_, at) => String(at).padEnd(pieceBytes));
     const server = createServer((_request, response) => {

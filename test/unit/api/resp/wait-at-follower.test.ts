@@ -1,5 +1,4 @@
 import t from 'tap';
-import { RELEASE_0_7 } from '../../../../src/base/releases.js';
 import { DiscoveredCluster } from '../../../fixtures/discovering-clients.js';
 
 for (const partitions of [1, 4]) {
@@ -19,10 +18,3 @@ for (const partitions of [1, 4]) {
     for (const id of ['n1', 'n2']) t.equal(await after(id, 'WAIT 2 100'), ':1');
   });
 }
-
-t.test('a follower of an older leader counts the majority', async (t) => {
-  const setup = (id: string) => (id === 'n1' ? { release: RELEASE_0_7 } : {});
-  const world = await DiscoveredCluster.start(t, {}, { setup });
-  await world.cluster.lead('n1');
-  t.equal(await world.ask('n2', 'WAIT 2 100'), ':1');
-});

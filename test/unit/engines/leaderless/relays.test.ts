@@ -107,7 +107,7 @@ t.test('a member that was away fetches from its own region what that has', (t) =
   t.end();
 });
 
-t.test('members of an older version relay nothing, and get everything directly', (t) => {
+t.test('members that cannot relay pass nothing on, and get everything directly', (t) => {
   const net = started(6, { regions: { old: ['b1', 'c2'] } });
   net.write('a1', 'k=1');
   net.settle();

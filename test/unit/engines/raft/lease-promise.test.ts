@@ -61,7 +61,7 @@ t.test('rule L10: a lease lasts nine tenths of the shortest promise in its quoru
   t.equal(leaseTicksAfter({ b: { promiseMs: 1000 }, c: { promiseMs: 1000 } }), 90);
   t.equal(leaseTicksAfter({ b: { promiseMs: 1000 }, c: { promiseMs: 300 } }), 27);
   t.equal(leaseTicksAfter({ b: { promiseMs: 5000 }, c: { promiseMs: 5000 } }), 90, "the leader's timeout caps it");
-  t.equal(leaseTicksAfter({ b: { promiseMs: 1000 }, c: { promisesLease: true } }), 0, 'a promise of 0.4 has no length');
+  t.equal(leaseTicksAfter({ b: { promiseMs: 1000 }, c: {} }), 0, 'one promise is no quorum');
   t.end();
 });
 

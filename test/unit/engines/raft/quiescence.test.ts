@@ -73,7 +73,7 @@ t.test('a leader is quiescent when all members have agreed', (t) => {
   t.end();
 });
 
-t.test('one that does not agree keeps it awake: an older version, for example', (t) => {
+t.test('one that does not agree keeps it awake', (t) => {
   const { solo, number } = offering();
   answer(solo, 'b', number, true);
   answer(solo, 'c', number, false);

@@ -64,7 +64,7 @@ t.test('a relay that fails costs a rejection; then everything is sent directly',
   t.end();
 });
 
-t.test('a silent follower is no relay, and one of an older version takes no part', (t) => {
+t.test('a silent follower is no relay, and one that cannot relay takes no part', (t) => {
   const net = led(3, ['b3']);
   net.lost = ({ from }) => from === 'b1';
   net.run(8);

@@ -72,7 +72,7 @@ t.test('when a relay fails, the others get everything directly, and no write is 
   t.strictSame(ways(log).sort(), ['a1 a2', 'a1 b1', 'a1 b2', 'a1 b3']);
 });
 
-t.test('a follower of an older version is sent everything directly', async (t) => {
+t.test('a follower that cannot relay is sent everything directly', async (t) => {
   const { log, net } = led(1, ['b1']);
   net.propose('a1');
   net.settle();

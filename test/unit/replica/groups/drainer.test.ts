@@ -7,11 +7,11 @@ import { VirtualCluster } from '../../../fixtures/virtual-cluster.js';
 const [LEADER, CANDIDATE] = [replicaId('n1'), replicaId('n2')];
 
 function pair(leads = true) {
-  const state = { nowMs: 0, isIdle: false, canAsk: true, drains: 0 };
+  const state = { nowMs: 0, isIdle: false, isUp: true, drains: 0 };
   const shared = {
     clock: { monotonicMs: () => state.nowMs, wallMs: () => 0 },
     leaderWaitMs: 2000,
-    canAsk: () => state.canAsk,
+    isUp: () => state.isUp,
     isIdle: () => state.isIdle,
     wake() {},
   };
@@ -56,7 +56,7 @@ t.test('the source of a move answers only once it gets no further request', asyn
 
 t.test('an older or disconnected peer is not waited for', async (t) => {
   const { drain, state } = pair();
-  state.canAsk = false;
+  state.isUp = false;
   drain();
   t.equal(state.drains, 1);
 });

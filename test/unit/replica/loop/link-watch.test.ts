@@ -10,13 +10,13 @@ const B = 'b' as ReplicaId;
 /** Heartbeats every 5 ticks, elections after 15 to 30. */
 function watched() {
   const silent: number[] = [];
-  const link = { pings: 0, received: 0, version: 5, sentFrames: 0, heartbeatPeers: [] as ReplicaId[] };
+  const link = { pings: 0, received: 0, sentFrames: 0, heartbeatPeers: [] as ReplicaId[] };
   const member = { onSilent: (_peer: ReplicaId, ticks: number) => silent.push(ticks) };
   const watch = new LinkWatch({
     transport: {
       ping: () => void link.pings++,
       received: () => link.received,
-      versionOf: () => link.version,
+      isUp: () => false,
       status: () => [{ peer: B, sentFrames: link.sentFrames } as PeerLinkStatus],
     },
     members: new Map([[groupId('g', 0), member as Partial<GroupMember> as GroupMember]]),
@@ -87,7 +87,7 @@ class Side {
   #tickedAt = 0;
   #dueAt = 1;
 
-  constructor(time: { now: number }, delay: number, version: number) {
+  constructor(time: { now: number }, delay: number, isUp: boolean) {
     const member = { onSilent: () => this.reports.push(time.now) };
     this.watch = new LinkWatch({
       transport: {
@@ -97,7 +97,7 @@ class Side {
         },
         received: () => this.received,
         status: () => [{ peer: B } as PeerLinkStatus],
-        versionOf: () => version,
+        isUp: () => isUp,
       },
       members: new Map([[groupId('g', 0), member as Partial<GroupMember> as GroupMember]]),
       heartbeatTicks: 5,
@@ -125,9 +125,9 @@ class Side {
   }
 }
 
-function pair(delay = 1, version = 6) {
+function pair(delay = 1, isUp = true) {
   const time = { now: 0 };
-  const [a, b] = [new Side(time, delay, version), new Side(time, delay, version)] as const;
+  const [a, b] = [new Side(time, delay, isUp), new Side(time, delay, isUp)] as const;
   const pass = (ticks: number, isDown = false): void => {
     for (const end = time.now + ticks; time.now < end;) {
       a.pass(++time.now, b.sent);
@@ -137,9 +137,9 @@ function pair(delay = 1, version = 6) {
   return { a, b, pass, time };
 }
 
-t.test('idle replicas ping a tenth as often, unless a peer is busy or older', async (t) => {
-  const pingsOf = (version: number, isBusy: boolean): number => {
-    const { a, b, pass, time } = pair(1, version);
+t.test('idle replicas ping a tenth as often, unless a peer is busy or disconnected', async (t) => {
+  const pingsOf = (isUp: boolean, isBusy: boolean): number => {
+    const { a, b, pass, time } = pair(1, isUp);
     pass(500);
     b.pings = 0;
     for (let at = 0; at < 100; at++) {
@@ -148,10 +148,10 @@ t.test('idle replicas ping a tenth as often, unless a peer is busy or older', as
     }
     return b.pings;
   };
-  t.equal(pingsOf(6, false), 20);
+  t.equal(pingsOf(true, false), 20);
   // A timer that was woken for one tick fires a heartbeat interval after that.
-  t.ok(pingsOf(6, true) >= Math.floor(1000 / 6));
-  t.ok(pingsOf(5, false) >= Math.floor(1000 / 6));
+  t.ok(pingsOf(true, true) >= Math.floor(1000 / 6));
+  t.ok(pingsOf(false, false) >= Math.floor(1000 / 6));
 });
 
 t.test('a peer that is up is never reported, whenever either of the two is busy', async (t) => {

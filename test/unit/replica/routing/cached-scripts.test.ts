@@ -27,7 +27,7 @@ const sides = [ASKER, PEER].map(
       sessionWaitMs: 1000,
       holders: () => [PEER],
       ownGroup: () => keyspace,
-      canAsk: () => true,
+      isUp: () => true,
       send: (group, message) => {
         if (message.to !== SILENT) sides[1 - at]?.onMessage(group, message);
       },

@@ -29,7 +29,7 @@ class Replicas {
           return () => this.#timers.delete(task);
         },
       },
-      isCurrent: (replica) => this.connected.has(replica),
+      isUp: (replica) => this.connected.has(replica),
     });
     void barrier.wait().then((late) => (this.late = late));
   }

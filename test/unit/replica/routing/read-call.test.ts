@@ -23,7 +23,7 @@ import { encodeRequest as encodeWords, RawClient } from '../../../fixtures/resp-
 const FOLLOW = "return redis.call('GET', redis.call('GET', KEYS[1]))";
 
 /** n2 holds the only partition; n1 asks it. Each reading of the clock takes `stepMs`. */
-function pair(runsCalls: boolean, stepMs = 0) {
+function pair(stepMs = 0) {
   const [asker, holder] = [replicaId('n1'), replicaId('n2')];
   const own = new FakeFeed('feed/0', () => undefined);
   const sentCalls: boolean[] = [];
@@ -43,8 +43,7 @@ function pair(runsCalls: boolean, stepMs = 0) {
         sessionWaitMs: 1000,
         holders: () => [holder],
         ownGroup: () => (self === holder ? own : null),
-        canAsk: () => true,
-        runsCalls: () => runsCalls,
+        isUp: () => true,
         send: (group, message) => {
           const request = message.type === 'clientRequest' ? decodeRequest(message.body) : null;
           if (request?.kind === 'read') sentCalls.push(request.options.call !== undefined);
@@ -97,7 +96,7 @@ function pair(runsCalls: boolean, stepMs = 0) {
 }
 
 t.test('the holder of the partition runs a call, and refuses one that writes', async (t) => {
-  const link = pair(true);
+  const link = pair();
   link.put('{a}1', '{a}2');
   link.put('{a}2', 'two');
   link.call('eval_ro', FOLLOW, '1', '{a}1');
@@ -108,30 +107,8 @@ t.test('the holder of the partition runs a call, and refuses one that writes', a
   t.strictSame(link.sentCalls, [true, true, true], 'one request for each');
 });
 
-t.test('an older holder is sent no call, and is asked for each key that a script misses', async (t) => {
-  const link = pair(false);
-  link.put('{a}1', '{a}2');
-  link.put('{a}2', 'two');
-  link.call('eval_ro', FOLLOW, '1', '{a}1');
-  link.settle(1);
-  t.strictSame(link.sentCalls, [false, false]);
-  link.call('eval_ro', "return redis.call('GET', '{a}absent')", '1', '{a}1');
-  link.settle(2);
-  t.strictSame(link.replies, ['two', null]);
-});
-
-t.test('a script whose keys an older holder cannot supply fails instead of answering wrongly', async (t) => {
-  const link = pair(false);
-  for (let at = 1; at <= 20; at++) link.put(`{a}${at}`, `{a}${at + 1}`);
-  const chase = "local key = KEYS[1] for i = 1, 20 do key = redis.call('GET', key) end return key";
-  link.call('eval_ro', chase, '1', '{a}1');
-  link.call('eval_ro', "return redis.call('KEYS', '*')", '1', '{a}1');
-  link.settle(2);
-  t.matchStrict(link.replies, [{ error: /non local keys/ }, { error: /non local keys/ }]);
-});
-
 t.test('slow calls are spread over the turns of the holder', async (t) => {
-  const link = pair(true, 30);
+  const link = pair(30);
   link.put('{a}1', 'one');
   for (let count = 0; count < 3; count++) link.call('get', '{a}1');
   for (let turns = 1; turns <= 3; turns++) {

@@ -1,8 +1,5 @@
 import t from 'tap';
-import { originId, type LogIndex, type ReplicaId, type Term } from '../../../../src/base/brand.js';
-import { encodeBatch } from '../../../../src/engines/leaderless/batch-codec.js';
-import { compressBatch } from '../../../../src/kv/compressed-batch.js';
-import { BatchBuilder } from '../../../../src/state-machine/index.js';
+import type { ReplicaId } from '../../../../src/base/brand.js';
 import { encodeFrames } from '../../../../src/wire/codec.js';
 import type { HelloAnswer } from '../../../../src/wire/handshake.js';
 import type { Envelope } from '../../../../src/transport/transport.js';
@@ -97,14 +94,14 @@ t.test('an answer from another replica is refused', async (t) => {
 });
 
 t.test('a peer of an older version gets only messages that it knows, and keeps its connection', async (t) => {
-  const old = await node(t, N1, { peers: [at(1, N2)], versions: { min: 1, max: 3 } });
+  const old = await node(t, N1, { peers: [at(1, N2)], versions: { min: 3, max: 14 } });
   const a = await node(t, N2, { peers: [at(old.port, N1)] });
   await a.recorder.until(() => a.transport.isUp(N1));
   const request = {
-    group: 'likes/0',
-    message: { type: 'clientRequest', from: N2, to: N1, id: 1, body: new Uint8Array(1) },
+    group: '~numbers/0',
+    message: { type: 'numberClaims', from: N2, to: N1, claims: [] },
   } as unknown as Envelope;
-  t.equal(a.transport.send(N1, [request]), false, 'no forwarded request');
+  t.equal(a.transport.send(N1, [request]), false, 'no claims');
   t.equal(a.transport.send(N1, [request, heartbeat(N2, N1, 1), request]), true);
   a.transport.send(N1, [heartbeat(N2, N1, 2)]);
   await old.recorder.until(() => old.recorder.frames.length === 2);
@@ -119,40 +116,6 @@ t.test('a peer of an older version gets only messages that it knows, and keeps i
   const newer = { ...request, message: { ...request.message, to: 'n3' as ReplicaId } };
   t.equal(a.transport.send('n3' as ReplicaId, [newer]), true);
   await b.recorder.until(() => b.recorder.frames.length === 1);
-});
-
-t.test('a peer of release 0.1 gets the batches of a compressing one as they were before', async (t) => {
-  const old = await node(t, N1, { peers: [at(1, N2)], versions: { min: 1, max: 3 } });
-  const a = await node(t, N2, { peers: [at(old.port, N1)] });
-  await a.recorder.until(() => a.transport.isUp(N1));
-  const builder = new BatchBuilder();
-  builder.addCommand({ operations: [{ op: 'put', key: 'a', value: Buffer.from('city: Oslo, '.repeat(200)) }] });
-  const batch = Buffer.from(builder.take());
-  const payload = compressBatch(batch) ?? batch;
-  t.ok(payload.length < batch.length);
-  const group = 'carts/0' as Envelope['group'];
-  const base = { from: N2, to: N1, term: 64 as Term };
-  const [commit, prevIndex, prevTerm] = [0, 0, 0] as [LogIndex, LogIndex, Term];
-  // The entries of other kinds begin with the same byte.
-  const entries = [payload, new Uint8Array([0x1a])].map((bytes, position) => {
-    const kind = position === 0 ? 'commands' : 'membership';
-    return { index: (position + 1) as LogIndex, term: base.term, kind, payload: bytes } as const;
-  });
-  const append: Envelope = { group, message: { type: 'appendRequest', ...base, commit, prevIndex, prevTerm, entries } };
-  const forward: Envelope = { group, message: { type: 'forwardProposal', ...base, id: 1, kind: 'commands', payload } };
-  const header = { origin: originId('n2~1'), seq: 1, boot: 1, counter: 1, commands: 1, dependencies: [], wallMs: 5 };
-  const { encoded } = encodeBatch(header, payload);
-  const batches = [{ origin: header.origin, seq: 1, boot: 1, encoded }];
-  const delta: Envelope = { group, message: { type: 'gossipDelta', from: N2, to: N1, batches, more: false } };
-  t.equal(a.transport.send(N1, [append, forward, delta]), true);
-  await old.recorder.until(() => old.recorder.frames.length === 1);
-  const [appended, forwarded, gossip] = old.recorder.frames[0]?.envelopes.map(({ message }) => message) ?? [];
-  t.ok(appended?.type === 'appendRequest' && batch.equals(appended.entries[0]?.payload ?? new Uint8Array()));
-  t.hasStrict(appended, { entries: [{ kind: 'commands' }, { kind: 'membership', payload: { 0: 0x1a, length: 1 } }] });
-  t.ok(forwarded?.type === 'forwardProposal' && batch.equals(forwarded.payload));
-  const plain = Buffer.from(encodeBatch(header, batch).encoded);
-  t.ok(gossip?.type === 'gossipDelta' && plain.equals(gossip.batches[0]?.encoded ?? new Uint8Array()));
-  t.matchStrict(a.transport.status()[0], { closedBy: {}, connected: true });
 });
 
 t.test('no answer to the Hello', async (t) => {

@@ -10,6 +10,7 @@ import type { TcpTransportOptions } from '../../../../src/transport/tcp/index.js
 import { FrameDecoder } from '../../../../src/wire/frame-decoder.js';
 import { decodeAnswer, decodeHello, encodeAnswer, encodeHello } from '../../../../src/wire/handshake.js';
 import type { Hello, HelloAccepted, HelloAnswer } from '../../../../src/wire/handshake.js';
+import { PROTOCOL_VERSIONS } from '../../../../src/base/releases.js';
 import { FRAME_BODY_BYTES_MAX } from '../../../../src/wire/protocol.js';
 import { Recorder } from '../../../contract/recorder.js';
 
@@ -80,7 +81,7 @@ export function at(port: number, id: ReplicaId): { id: ReplicaId; host: string; 
 
 export const NONCE = new Uint8Array(16).fill(1);
 export const HELLO: Hello = {
-  versions: { min: 1, max: 3 },
+  versions: PROTOCOL_VERSIONS,
   cluster: 'demo',
   from: 'n2',
   to: 'n1',
@@ -173,7 +174,7 @@ export async function rawListener(
 
 export const ACCEPTED: HelloAccepted = {
   outcome: 'accepted',
-  version: 3,
+  version: PROTOCOL_VERSIONS.max,
   cluster: 'demo',
   from: 'n2',
   startNumber: 1,

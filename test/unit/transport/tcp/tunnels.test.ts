@@ -1,7 +1,6 @@
 import t, { type Test } from 'tap';
 import type { ReplicaId } from '../../../../src/base/brand.js';
 import { createPrng } from '../../../../src/base/prng.js';
-import { RELEASE_0_7, PROTOCOL_VERSIONS } from '../../../../src/base/releases.js';
 import { DEFAULT_TIMINGS } from '../../../../src/transport/tcp/index.js';
 import type { ByteStream } from '../../../../src/transport/tcp/streams.js';
 import { Tunnels } from '../../../../src/transport/tcp/tunnels.js';
@@ -18,7 +17,7 @@ const N3 = 'n3' as ReplicaId;
 const N4 = 'n4' as ReplicaId;
 
 /** Connected transports with the production timings, on virtual time. */
-async function meshOf(test: Test, ids = [N1, N2, N3], protocols: Readonly<Record<string, number>> = {}) {
+async function meshOf(test: Test, ids = [N1, N2, N3]) {
   const time = virtualTime();
   const network = new MemoryNetwork(undefined, time);
   const transports = new Map<ReplicaId, Transport>();
@@ -27,9 +26,8 @@ async function meshOf(test: Test, ids = [N1, N2, N3], protocols: Readonly<Record
   const seen = (id: ReplicaId) => recorders.get(id) as Recorder;
   const sleep = (ms: number) => new Promise<void>((resolve) => time.scheduler.after(ms, resolve));
   const start = async (self: ReplicaId) => {
-    const versions = { ...PROTOCOL_VERSIONS, max: protocols[self] ?? PROTOCOL_VERSIONS.max };
     const addresses = { listen: memoryAddress(self), peers: ids.map(memoryAddress) };
-    transports.set(self, network.links(self, { self, cluster: 'c', timings: DEFAULT_TIMINGS, versions, ...addresses }));
+    transports.set(self, network.links(self, { self, cluster: 'c', timings: DEFAULT_TIMINGS, ...addresses }));
     await links(self).start(seen(self));
     await sleep(370); // The replicas tick at different times.
   };
@@ -163,15 +161,6 @@ t.test('a tunnel admits nobody whom the peer refuses', async (t) => {
   await sleep(10_000);
   t.strictSame([paths(), links(N1).isUp(N2)], [['down', 'down'], true]);
   t.strictSame([...new Set(seen(N1).refusals.map(({ by, code }) => `${by}: ${code}`))], ['n3: removed_replica']);
-});
-
-t.test('a replica of an older release gets no segment', async (t) => {
-  for (const older of [N1, N2, N3]) {
-    const { network, paths, seen, sleep } = await meshOf(t, undefined, { [older]: RELEASE_0_7.protocol });
-    network.cut(N1, N3);
-    await sleep(6000);
-    t.strictSame([paths(), seen(N2).links], [['down', 'down'], []]);
-  }
 });
 
 /** The tunnels of n2, with what they send and accept. */

@@ -1,4 +1,3 @@
-import { isMoveKeyOf05 } from '../../../../base/legacy-move-keys.js';
 import { Violation } from '../../world/types.js';
 
 export interface KeyMove {
@@ -21,8 +20,6 @@ export class DatabaseCheck {
   readonly written = new Map<number, string[]>();
   /** The moves that were sent, by key. */
   readonly moves = new Map<string, KeyMove>();
-  /** True once a MOVE may have run below feature level 5, and so has kept its state in keys. */
-  mayShowMoves = false;
 
   acknowledged(database: number, key: string): void {
     this.written.set(database, [...(this.written.get(database) ?? []), key]);
@@ -43,10 +40,7 @@ export class DatabaseCheck {
   /** Returns the check for a listing that begins now: it must have all acknowledged keys, and none of another database. */
   beforeListing(database: number): (keys: readonly string[]) => void {
     const due = this.written.get(database) ?? [];
-    const belongs = (key: string): boolean =>
-      key.startsWith(`${database}:`) ||
-      (this.mayShowMoves && isMoveKeyOf05(key)) ||
-      this.moves.get(key)?.to === database;
+    const belongs = (key: string): boolean => key.startsWith(`${database}:`) || this.moves.get(key)?.to === database;
     return (keys) => {
       const lost = due.find((key) => !keys.includes(key));
       if (lost !== undefined)

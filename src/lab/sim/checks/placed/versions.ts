@@ -1,43 +1,16 @@
 import type { GroupId } from '../../../../base/brand.js';
-import { RELEASE_0_3, RELEASE_0_6, RELEASE_0_7, CURRENT_RELEASE, type Release } from '../../../../base/releases.js';
+import { CURRENT_RELEASE, type Release } from '../../../../base/releases.js';
 import type { Entry } from '../../../../engines/entry.js';
 import type { EngineMessage } from '../../../../engines/messages.js';
 import { BatchReader } from '../../../../kv/batch-reader.js';
-import { CHANGE_SET_LEVEL, levelOf } from '../../../../kv/feature-level.js';
+import { levelOf } from '../../../../kv/feature-level.js';
 import { ByteReader } from '../../../../kv/byte-reader.js';
 import { isRequest } from '../../../../replica/groups/execution/request.js';
 import { decodeRequest } from '../../../../replica/routing/forwarding/request.js';
 import { Violation, type Observer, type SimProcess } from '../../world/types.js';
 
-/** The protocol versions that introduced message types after release 0.2, stated apart from the product's gates. */
-const MESSAGES_SINCE: Readonly<Partial<Record<EngineMessage['type'], number>>> = {
-  readRoundRequest: 8,
-  readRoundResponse: 8,
-  diskReport: 9,
-  incarnations: 9,
-  rebuildRequest: 9,
-  rebuildResponse: 9,
-  digestRequest: 9,
-  digestResponse: 9,
-  digestVerdict: 9,
-  replayRequest: 9,
-  replayResponse: 9,
-  keyUses: 10,
-  drain: 11,
-  sizeReport: 11,
-  sizeQuery: 11,
-  compareRequest: 13,
-  compareResponse: 13,
-  healthReport: 13,
-  progress: 13,
-  numberClaims: 15,
-};
-
-/** The highest closing level that release 0.2 applies. Higher ones reopen the groups of a cancelled split. */
-const CLOSES_MAX_IN_0_2 = 2;
-/** The offset of a snapshot chunk's kind, and the highest kind that release 0.2 reads (snapshot-chunks.ts). */
-const CHUNK_KIND_AT = 8;
-const CHUNK_KIND_MAX_IN_0_2 = 3;
+/** The protocol versions that introduced message types after the previous release, stated apart from the product's gates. */
+const MESSAGES_SINCE: Readonly<Partial<Record<EngineMessage['type'], number>>> = { numberClaims: 15 };
 
 /**
  * Checks rolling upgrades: the feature level never falls, it rises only once every replica has started with a release
@@ -84,15 +57,9 @@ export class VersionChecks implements Observer {
 /** The part of the message that the release cannot read; null if there is none. */
 function unknownIn(message: EngineMessage, release: Release): string | null {
   if (release.protocol < (MESSAGES_SINCE[message.type] ?? 0)) return `a ${message.type}`;
-  const isBefore03 = release.protocol < RELEASE_0_3.protocol;
-  if (message.type === 'snapshotChunk')
-    return isBefore03 && (message.data[CHUNK_KIND_AT] ?? 0) > CHUNK_KIND_MAX_IN_0_2 ? 'a snapshot of runs' : null;
   if (message.type === 'clientRequest') {
     const request = decodeRequest(message.body);
-    if (request.kind === 'keys') return release.protocol < RELEASE_0_6.protocol ? 'a poll for keys' : null;
-    if (request.kind === 'stopping') return release.protocol < RELEASE_0_7.protocol ? 'a stop notice' : null;
-    if (request.kind === 'write') return unknownInBatch(request.batch, release);
-    return isBefore03 && (request.kind === 'api' || request.options.call !== undefined) ? 'a forwarded call' : null;
+    return request.kind === 'write' ? unknownInBatch(request.batch, release) : null;
   }
   const entries: readonly Pick<Entry, 'kind' | 'payload'>[] =
     message.type === 'forwardProposal' ? [message] : 'entries' in message ? message.entries : [];
@@ -101,23 +68,14 @@ function unknownIn(message: EngineMessage, release: Release): string | null {
 }
 
 function unknownInBatch(payload: Uint8Array, release: Release): string | null {
-  const { level, protocol } = release;
   if (isRequest(payload)) {
-    if (level === 0) return 'a batch for the leader to execute';
     const head = new ByteReader(payload, 1);
     head.take(head.varint());
     return unknownInBatch(payload.subarray(head.at), release);
   }
   for (const batch = new BatchReader(payload); batch.next() !== 'end';) {
-    if (batch.changeSet() !== null) {
-      if (level < CHANGE_SET_LEVEL) return 'a change set';
-      continue;
-    }
-    const command = batch.decode();
-    if (levelOf(command) > level) return `a command of feature level ${levelOf(command)}`;
-    if (protocol >= RELEASE_0_3.protocol) continue;
-    if ((command.closes ?? 0) > CLOSES_MAX_IN_0_2) return 'the rollback of a split';
-    if (command.minRevision !== undefined) return 'a minimum revision';
+    const level = batch.changeSet() === null ? levelOf(batch.decode()) : 0;
+    if (level > release.level) return `a command of feature level ${level}`;
   }
   return null;
 }

@@ -131,15 +131,13 @@ export class Announcer implements MixedClient {
   }
 
   async #announce(redis: RedisConnection): Promise<string | null> {
-    const { cluster, prng } = this.#parts;
-    // Up to the first feature levels, every replica runs a script, with the time of its entry.
-    const isOld = cluster.mayBeOldAt(cluster.nowMs);
-    const id = `${isOld ? 'old' : ''}${++this.#sent}`;
+    const { prng } = this.#parts;
+    const id = String(++this.#sent);
     const script = ['eval', SCRIPT, '2', `{b}${this.#channel}:id`, `{b}${this.#channel}:time`, this.#channel, id];
     const commands = chance(prng, 0.5) ? [['time'], script, ['time']] : [script];
     const replies = await redis.send(commands);
     for (const [at, reply] of replies.entries()) {
-      if (isError(reply) || isOld) continue;
+      if (isError(reply)) continue;
       const [now, before] = commands[at] === script ? partsOf(reply) : [reply, null];
       const [nowUs, toldUs] = [microsOf(now), this.#told.get(redis) ?? 0];
       if (before !== null && nowUs <= microsOf(before))

@@ -1,7 +1,6 @@
 import { Buffer } from 'node:buffer';
 import { isKvorumError } from '../../../../base/errors/error.js';
 import { isError } from '../../../../commands/replies.js';
-import { STREAM_REFERENCES_LEVEL } from '../../../../kv/feature-level.js';
 import type { CollectionType, CommandResult, Condition } from '../../../../kv/types.js';
 import type { HistoryId } from '../../checks/mixed/ledger.js';
 import { chance, pick, weighted } from '../../plan/random.js';
@@ -133,14 +132,6 @@ export class CollectionsClient implements MixedClient {
     return key;
   }
 
-  #hasLevel(level: number): boolean {
-    const { cluster } = this.#parts;
-    return (
-      !cluster.mayBeOldAt(cluster.nowMs) &&
-      cluster.replicas.every(({ served }) => (served?.level.current ?? 0) >= level)
-    );
-  }
-
   #drawChange({ elements, expires, tag, type }: Slot): Change {
     const { cluster, prng } = this.#parts;
     const key = this.#keyOf(tag, type);
@@ -163,7 +154,7 @@ export class CollectionsClient implements MixedClient {
       const count = prng.between(1, elements.length);
       const remaining = elements.length - count;
       const call = COLLECTION_CALLS[type].shrink(key, elements.slice(0, count), remaining);
-      const isConsumed = type === 'stream' && count % 3 > 0 && this.#hasLevel(STREAM_REFERENCES_LEVEL);
+      const isConsumed = type === 'stream' && count % 3 > 0;
       return {
         calls: isConsumed
           ? consumeStream(key, { count, remaining, step: this.#step, heapBytes: cluster.heapBytes })

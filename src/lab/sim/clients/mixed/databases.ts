@@ -2,7 +2,7 @@ import { pauseMoves } from '../../../../api/resp/across/move-pause.js';
 import { KvorumError } from '../../../../base/errors/error.js';
 import { isMoveKeyOf05 } from '../../../../base/legacy-move-keys.js';
 import { isError } from '../../../../commands/replies.js';
-import { LONG_KEYS_LEVEL, PRIVATE_RECORDS_LEVEL } from '../../../../kv/feature-level.js';
+import { PRIVATE_RECORDS_LEVEL } from '../../../../kv/feature-level.js';
 import { DatabaseCheck, type KeyMove } from '../../checks/mixed/databases.js';
 import { chance, pick } from '../../plan/random.js';
 import { partsOf } from '../collection-calls.js';
@@ -17,7 +17,7 @@ const NEXT_CHANCE = 0.3;
 const MOVES = 2;
 /** The chance that a MOVE may have to create its destination, which rarely succeeds amid faults. */
 const ANY_DESTINATION_CHANCE = 0.25;
-/** The chance of a long key, and its length: more than older releases store, and than a block of a table. */
+/** The chance of a long key, and its length: more than a block of a table. */
 const LONG = { chance: 0.3, bytes: 5000 };
 /** The chance that replicas settle a MOVE while it runs, and the latest time for that. */
 const SWEEP = { chance: 0.5, withinMs: 20 };
@@ -87,8 +87,7 @@ export class DatabasesClient implements MixedClient {
 
   async #write(redis: RedisConnection, database: number): Promise<void> {
     const { cluster, prng } = this.#parts;
-    const hasLevel = !cluster.mayBeOldAt(cluster.nowMs) && (redis.served?.level.current ?? 0) >= LONG_KEYS_LEVEL;
-    const isLong = hasLevel && chance(prng, LONG.chance);
+    const isLong = chance(prng, LONG.chance);
     const key = `${database}:${++this.#keys}`.padEnd(isLong ? LONG.bytes : 0, '.');
     const [before, reply, after] = await redis.send([
       ['exists', key],
@@ -120,7 +119,6 @@ export class DatabasesClient implements MixedClient {
     );
     if (candidates.length === 0) return;
     const move: KeyMove = pick(prng, candidates);
-    this.#check.mayShowMoves ||= cluster.mayBeOldAt(cluster.nowMs);
     await this.#connected([move.from, move.to, move.from], async (all) => {
       const [mover, destination, source] = all as [RedisConnection, RedisConnection, RedisConnection];
       this.#check.moving(move);
@@ -152,11 +150,7 @@ export class DatabasesClient implements MixedClient {
 
   #mayMove(): boolean {
     const { cluster } = this.#parts;
-    if (cluster.engine !== 'raft' && cluster.engine !== 'semisync') return false;
-    return (
-      !cluster.mayBeOldAt(cluster.nowMs) ||
-      cluster.replicas.every(({ served }) => (served?.level.current ?? 0) >= LONG_KEYS_LEVEL)
-    );
+    return cluster.engine === 'raft' || cluster.engine === 'semisync';
   }
 
   /** Whether a replica has the private record of a move. */

@@ -205,7 +205,7 @@ export class ServicesClient implements MixedClient {
         .join(' ');
     for (const untilMs = cluster.nowMs + CONVERGES_MS; ; await cluster.sleep(POLL_MS)) {
       const { items } = await this.#own.retryUntilDone(() => this.#own.list('strong', prefix));
-      const missing = cluster.mayBeOldAt(cluster.nowMs) ? undefined : this.#services.find(({ key }) => !items.has(key));
+      const missing = this.#services.find(({ key }) => !items.has(key));
       const [stored, copied] = [textOf(Array.from(items, ([key, { revision }]) => [key, revision])), textOf(copy)];
       if (missing === undefined && stored === copied && this.#registry.isSynced) return;
       if (cluster.nowMs < untilMs) continue;

@@ -63,7 +63,7 @@ export interface MixedStatistics {
   /** The worlds in whose fault phase the importer has applied a batch, and a MOVE was sent that took effect. */
   worldsImporting: number;
   worldsMoving: number;
-  /** The worlds that begin with older releases, which cannot import. */
+  /** The worlds that begin with the previous release, which cannot import. */
   worldsUpgraded: number;
   librariesLoaded: number;
   functionsCalled: number;

@@ -66,9 +66,6 @@ export class Subscription {
   #onMessage(from: SimProcess, message: WatchMessage): void {
     const { cluster, connection, prng } = this.#parts;
     cluster.trace?.(connection.name, `${from.id}: watch: ${describe(message)}`);
-    // An id issued beside a replica of release 0.2 names no history, so its client must discard it after a drop.
-    const isVoid = this.#lastId?.includes('@') === false && cluster.isDropped(this.#history);
-    if (isVoid && !('id' in message)) return this.#onFailed(new KvorumError('causal_history_lost'));
     if (message.type === 'failed') return this.#onFailed(message.error);
     if (message.type === 'opened') {
       this.#opened = message;

@@ -1,5 +1,4 @@
 import { KvorumError } from '../../../../base/errors/error.js';
-import { RELEASE_0_6 } from '../../../../base/releases.js';
 import { isError } from '../../../../commands/replies.js';
 import { TRACKING_TICK_MS } from '../../../../replica/routing/freshness.js';
 import { groupsOf } from '../../../../replica/routing/keyspace-admin.js';
@@ -78,7 +77,6 @@ export class TrackingClient implements MixedClient {
     const { cluster, connection, prng } = this.#parts;
     if (this.#session?.redis.isOpen === true) return this.#session;
     const at = pick(prng, cluster.replicas);
-    if (at.release.protocol < RELEASE_0_6.protocol) throw new KvorumError('cannot_connect');
     const created = [CACHE_KEYSPACE, FLUSHED_KEYSPACE].filter((name) => at.served?.keyspace(name) !== undefined);
     const keyspace = pick(prng, [MIXED_KEYSPACE, MIXED_KEYSPACE, ...created]);
     const mode = pick<Words>(prng, [[], [], ['optin'], ['bcast', 'prefix', `${connection.name}:`]]);

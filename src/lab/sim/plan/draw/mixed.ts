@@ -1,12 +1,5 @@
 import { createPrng, type Prng } from '../../../../base/prng.js';
-import {
-  RELEASE_0_2,
-  RELEASE_0_3,
-  RELEASE_0_4,
-  RELEASE_0_5,
-  RELEASE_0_6,
-  RELEASE_0_7,
-} from '../../../../base/releases.js';
+import { PREVIOUS_RELEASE } from '../../../../base/releases.js';
 import { RIGHT_MS } from '../../checks/mixed/clocks.js';
 import { chance, pick } from '../random.js';
 import type { FaultClass } from '../faults.js';
@@ -138,12 +131,10 @@ function drawOperator(prng: Prng, script: Script, { copies, isCreated }: MixedKe
   }
 }
 
-/** Lets a third of the worlds begin with older releases, and upgrades their replicas one by one. */
+/** Lets a third of the worlds begin with the previous release, and upgrades their replicas one by one. */
 function drawUpgrades(prng: Prng, script: Script, replicas: number): Pick<MixedPlan, 'releases'> {
   if (!chance(prng, 1 / 3)) return {};
-  const older = [RELEASE_0_2, RELEASE_0_3, RELEASE_0_4, RELEASE_0_5, RELEASE_0_6, RELEASE_0_7].map(({ name }) => name);
-  const names = chance(prng, 0.8) ? [pick(prng, older)] : older;
-  const releases = Array.from({ length: replicas }, () => pick(prng, names));
+  const releases = Array.from({ length: replicas }, () => PREVIOUS_RELEASE.name);
   // Most upgrades end within the fault phase, so that faults also meet the rise of the feature level.
   const stepMs = Math.floor((1.5 * script.untilMs) / replicas);
   let atMs = 0;

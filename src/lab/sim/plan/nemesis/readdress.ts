@@ -1,5 +1,4 @@
 import { parseGroupId, type ReplicaId } from '../../../../base/brand.js';
-import { RELEASE_0_6 } from '../../../../base/releases.js';
 import { formatAddress } from '../../../../config/address.js';
 import { withLater, withPeerPort } from '../../world/topology.js';
 import type { SimProcess } from '../../world/types.js';
@@ -15,16 +14,11 @@ function knowsAddress({ served }: SimProcess, { id, address }: SimProcess): bool
   return served?.addresses.statementOf(id)?.current.peer === formatAddress(address);
 }
 
-/** Older releases follow no move, and two replicas that move unknown to each other may have no third one to meet through. */
+/** Two replicas that move unknown to each other may have no third one to meet through. */
 function mayMove(stage: Stage, process: SimProcess): boolean {
   return stage
     .members()
-    .every(
-      (other) =>
-        other.release.protocol >= RELEASE_0_6.protocol &&
-        knowsAddress(process, other) &&
-        (other.served === null || knowsAddress(other, process)),
-    );
+    .every((other) => knowsAddress(process, other) && (other.served === null || knowsAddress(other, process)));
 }
 
 /** Whether a group is changing from or to two voters, and so can elect no leader without `moved`. */

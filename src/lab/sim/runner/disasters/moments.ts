@@ -1,6 +1,5 @@
 import { parseGroupId, type GroupId, type ReplicaId } from '../../../../base/brand.js';
 import { createPrng, type Prng } from '../../../../base/prng.js';
-import { RELEASE_0_9 } from '../../../../base/releases.js';
 import type { Topology } from '../../../../config/topology.js';
 import { leaversOf, readIntents } from '../../../../replica/control/members/intents.js';
 import { SYSTEM_GROUP, type PlacedRecord } from '../../../../replica/control/metadata/records.js';
@@ -140,10 +139,10 @@ export class Moments implements Observer {
     }
   }
 
-  /** True for a voter with a sound disk, in a cluster that runs the last release or this one, and has had a write. */
+  /** True for a voter with a sound disk, in a cluster that has had a write. */
   #canSurvive(process: SimProcess): boolean {
     const { member, served } = process;
-    if (served === null || served.level.current < RELEASE_0_9.level || !this.highest.has(MIXED_KEYSPACE)) return false;
+    if (served === null || !this.highest.has(MIXED_KEYSPACE)) return false;
     return member?.membershipStatus === 'voter' && this.#isSound(process);
   }
 

@@ -1,7 +1,6 @@
 import { replicaId, type ReplicaId } from '../../../../base/brand.js';
 import { toKvorumError, type KvorumError } from '../../../../base/errors/error.js';
 import type { Prng } from '../../../../base/prng.js';
-import { RELEASE_0_6 } from '../../../../base/releases.js';
 import { intentOf } from '../../../../replica/control/members/intents.js';
 import { participantsOf, readDrained, SYSTEM_GROUP } from '../../../../replica/control/metadata/records.js';
 import type { MemberRequest } from '../../../../replica/member-control.js';
@@ -204,9 +203,9 @@ export class MemberChanges {
     const { time } = stage.world;
     for (;;) {
       const at = pick(prng, stage.members());
-      const { release, served, system } = at;
+      const { served, system } = at;
       const call: { outcome?: 'ok' | 'failed' } = {};
-      if (system !== null && served?.takesClients === true && release.protocol >= RELEASE_0_6.protocol) {
+      if (system !== null && served?.takesClients === true) {
         const onError = (cause: unknown): void => {
           const error = (this.#lastError = toKvorumError(cause));
           if (error.code === 'internal') time.violate(new Violation('internal-error', `${at.id}: ${error.stack}`));

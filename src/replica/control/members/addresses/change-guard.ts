@@ -5,7 +5,6 @@
 import { groupLabel, type GroupId, type LogIndex, type ReplicaId } from '../../../../base/brand.js';
 import type { Clock } from '../../../../base/clock.js';
 import type { Prng } from '../../../../base/prng.js';
-import { PEER_CAPABILITY, peerSupports } from '../../../../base/releases.js';
 import { parseAddress } from '../../../../config/address.js';
 import type { LogPosition } from '../../../../engines/log/log.js';
 import type { RebuildMessage } from '../../../../engines/messages.js';
@@ -86,7 +85,7 @@ export class AddressChangeGuard {
         ? { ...known, lastMs }
         : { id: requestId(prng), startNumber, address, answers: new Map(), firstMs: lastMs, lastMs };
     this.#inquiries.set(claimant, inquiry);
-    const witnesses = this.#witnesses(voters, claimant).filter((id) => id !== self);
+    const witnesses = this.#running(voters, claimant).filter((id) => id !== self);
     for (const to of witnesses)
       this.#options.send(addressInquiry({ about: claimant, from: self, to, id: inquiry.id }, declarationsRevision));
     const objections = witnesses.flatMap((id) =>
@@ -190,11 +189,10 @@ export class AddressChangeGuard {
   #unwitnessed(claimant: ReplicaId): string | undefined {
     for (const { assignment = [], config } of this.#options.records()) {
       const partition = assignment.findIndex(
-        (holders) =>
-          holders.length > 2 && holders.includes(claimant) && this.#witnesses(holders, claimant).length === 0,
+        (holders) => holders.length > 2 && holders.includes(claimant) && this.#running(holders, claimant).length === 0,
       );
       if (partition >= 0 && ENGINE_CAPABILITIES[config.engine].order)
-        return `the other holders of ${config.name}/${partition} are down, or run an older release`;
+        return `the other holders of ${config.name}/${partition} are down`;
     }
     return undefined;
   }
@@ -202,13 +200,6 @@ export class AddressChangeGuard {
   #running(ids: readonly ReplicaId[], claimant: ReplicaId): readonly ReplicaId[] {
     const { self, transport } = this.#options;
     return ids.filter((id) => id !== claimant && (id === self || transport.isUp(id)));
-  }
-
-  #witnesses(ids: readonly ReplicaId[], claimant: ReplicaId): readonly ReplicaId[] {
-    const { self, transport } = this.#options;
-    return this.#running(ids, claimant).filter(
-      (id) => id === self || peerSupports(transport, id, PEER_CAPABILITY.addresses),
-    );
   }
 
   #takeOver(member: SemisyncMember, claimant: ReplicaId, rivals: number): void {

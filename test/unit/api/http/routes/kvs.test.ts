@@ -3,8 +3,8 @@ import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
 import t from 'tap';
 import type { ReplicaId } from '../../../../../src/base/brand.js';
-import type { ReplicaInfo } from '../../../../../src/replica/router.js';
 import { ORIGINS, testSessions, tokenOf } from '../../../../fixtures/fake-leaderless.js';
+import { setHttp } from '../../../../fixtures/http-pair.js';
 import { createHttpApp, type HttpApp } from '../../../../fixtures/http-app.js';
 import { exactly } from '../../../../fixtures/patterns.js';
 
@@ -171,8 +171,7 @@ t.test('requests are handed to the replica that the keyspace names', async (t) =
     server.close();
   });
   const { port } = server.address() as AddressInfo;
-  const replicas = app.router.replicas as ReplicaInfo[];
-  replicas[1] = { ...replicas[1]!, http: `http://127.0.0.1:${port}` };
+  setHttp(app.router, 1, `http://127.0.0.1:${port}`);
   app.router.carts.forwardTo = 'n2' as ReplicaId;
 
   const body = { value: '1', 'causal-metadata': { token: TOKEN_1 } };
@@ -190,7 +189,7 @@ t.test('requests are handed to the replica that the keyspace names', async (t) =
     status: 503,
     json: { error: /n3 should serve it, and has no HTTP/ },
   });
-  replicas[1] = { ...replicas[1], http: 'http://127.0.0.1:1' };
+  app.router.peerApi.links.clear();
   app.router.carts.forwardTo = 'n2' as ReplicaId;
   const down = await app.ask('PUT', '/kvs/x', { body });
   t.matchStrict(down, {

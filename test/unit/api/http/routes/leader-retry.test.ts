@@ -17,7 +17,7 @@ async function changing(
   const { follower, leader } = await createFeedPair(t);
   const third = await createHttpApp({ feed: true, self: 'n3' });
   t.teardown(() => third.close());
-  setHttp(follower.router.replicas, 2, await third.listen());
+  setHttp(follower.router, 2, await third.listen());
   third.router.feed.leaderId = 'n3' as ReplicaId;
   const { feed } = follower.router;
   const lookUp = feed.leader.bind(feed);
@@ -72,7 +72,7 @@ t.test('a write that was sent is never sent again, a read is (rule F6)', async (
   }).listen(0, '127.0.0.1');
   await once(dying, 'listening');
   t.teardown(() => dying.close());
-  setHttp(follower.router.replicas, 0, `http://127.0.0.1:${(dying.address() as AddressInfo).port}`);
+  setHttp(follower.router, 0, `http://127.0.0.1:${(dying.address() as AddressInfo).port}`);
   t.hasStrict((await follower.ask('PUT', `${KV}/a`, { body: { value: '1' } })).json, { code: 'outcome_unknown' });
   t.equal(asked, 1);
   t.equal(third.router.feed.reader.size, 0, 'no other replica was asked');

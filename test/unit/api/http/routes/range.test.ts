@@ -1,9 +1,6 @@
 import t from 'tap';
 import type { ErrorCode } from '../../../../../src/base/errors/catalogue.js';
-import { PartialReader, stateOf } from '../../../../../src/replica/routing/forwarding/partial-state.js';
-import { decodeAnswer, encodeAnswer } from '../../../../../src/replica/routing/forwarding/answer.js';
 import { createHttpApp } from '../../../../fixtures/http-app.js';
-import { exactly } from '../../../../fixtures/patterns.js';
 import { until } from '../../../../fixtures/until.js';
 import { accessWith, tokenOf, USERS } from '../../../../fixtures/users.js';
 
@@ -50,18 +47,4 @@ t.test('a range delete that fails midway never claims to have had no effect', as
   t.hasStrict(await failingAt(2, 'no_leader'), { code: 'no_leader' });
   t.matchStrict(await failingAt(4, 'no_leader'), { deleted: 1000, complete: false, next_cursor: String });
   t.hasStrict(await failingAt(4, 'outcome_unknown'), { code: 'outcome_unknown', deleted: 1000 });
-});
-
-t.test('a forward page from an older replica is not taken for a reverse one', async (t) => {
-  const app = await createHttpApp();
-  t.teardown(() => app.close());
-  await app.ask('PUT', '/kv/a', { body: 'value' });
-  const range = { start: '', end: null, limit: 10, maxBytes: 1000 };
-  const state = stateOf(app.router.defaultKeyspace.reader, { range, keysOnly: true });
-  const answer = state instanceof Error ? null : decodeAnswer(encodeAnswer({ kind: 'state', state }));
-  if (answer?.kind !== 'state') throw new Error('no state');
-  t.equal(answer.state.keys[0]?.item?.value.length, 0, 'keys only');
-  t.throws(() => new PartialReader(answer.state, { range: { ...range, reverse: true } }), {
-    code: exactly('unsupported_operation'),
-  });
 });

@@ -1,5 +1,4 @@
 import t from 'tap';
-import { RELEASE_0_5 } from '../../../../../src/base/releases.js';
 import { besideSystemGroup } from '../../../../../src/lab/sim/checks/beside-system-group.js';
 import { DEFAULT_DRAW, drawPlan } from '../../../../../src/lab/sim/plan/draw/index.js';
 import { SIMULATED_ENGINES } from '../../../../../src/lab/sim/plan/plan.js';
@@ -35,10 +34,9 @@ t.test('every drawn plan has the knob asServer', async (t) => {
   }
 });
 
-t.test('a replica has the parts of a server, unless its release or its plan predates them', async (t) => {
+t.test('a replica has the parts of a server, unless its plan predates them', async (t) => {
   t.strictSame(await partsOf(AS_SERVER), ['system group', 'address exchange', 'router']);
   t.strictSame(await partsOf({ ...AS_SERVER, leaderless: LWW }), ['address exchange', 'router'], 'no keyspace votes');
-  t.strictSame(await partsOf(AS_SERVER, (process) => process.install(RELEASE_0_5)), ['system group', 'router']);
   t.strictSame(await partsOf(SAVED), []);
 });
 

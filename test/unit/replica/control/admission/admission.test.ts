@@ -127,7 +127,7 @@ class GateBench {
 
   /** What a peer that is formed says. */
   introduce(from: ReplicaId, ...members: readonly IntroducedMember[]): void {
-    this.gate.onBootstrap({ from, to: N3, replicas: PREPARED, prepared: true, formed: true, members }, 0);
+    this.gate.onBootstrap({ from, to: N3, replicas: PREPARED, prepared: true, formed: true, members });
     if (this.asked > 0) this.gate.onMembership();
   }
 
@@ -272,7 +272,7 @@ t.test('a removal takes precedence, and introductions of removed replicas are dr
 t.test('no member is introduced before the cluster is formed (rule M4)', async (t) => {
   const bench = new GateBench(null);
   const word = { from: N1, to: N3, replicas: PREPARED, prepared: true, formed: false, members: [N4_INFO] };
-  bench.gate.onBootstrap(word, 0);
+  bench.gate.onBootstrap(word);
   t.notOk(bench.gate.open);
   t.equal(bench.gate.admits('n4', 'n4-1'), 'unknown_replica');
   t.strictSame(bench.dials, ['n1:1', 'n2:2']);

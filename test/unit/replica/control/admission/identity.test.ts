@@ -2,7 +2,6 @@
 import t, { type Test } from 'tap';
 import { assertDefined } from '../../../../../src/base/assert.js';
 import { groupId, replicaId } from '../../../../../src/base/brand.js';
-import { RELEASE_0_7 } from '../../../../../src/base/releases.js';
 import { readIdentity as readClusterIdentity } from '../../../../../src/replica/control/founding/cluster-identity.js';
 import { StoppedDirectory } from '../../../../../src/replica/control/offline/directory.js';
 import { planRecovery, recoverAlone } from '../../../../../src/replica/control/offline/recover.js';
@@ -109,9 +108,8 @@ t.test('an empty directory at another address waits for `member admit`, unless i
 });
 
 t.test('upgraded directories get one id, also a member that joined after a recovery', async (t) => {
-  const old = { release: RELEASE_0_7 };
   const topology = { replicas: REPLICAS, keyspaces: MIXED };
-  const cluster = await VirtualCluster.start(t, { dir: testDirectory(t), topology, setup: () => old });
+  const cluster = await VirtualCluster.start(t, { dir: testDirectory(t), topology });
   /** Rewrites IDENTITY as release 0.7 does. */
   const stopAsOld = async (id: string): Promise<void> => {
     await cluster.stop(id);
@@ -135,7 +133,7 @@ t.test('upgraded directories get one id, also a member that joined after a recov
   const during = await histories(cluster);
   for (const id of ['n4', 'n1']) {
     await stopAsOld(id);
-    const { replica } = await cluster.start(id, { release: {} });
+    const { replica } = await cluster.start(id);
     if (id === 'n4') t.strictSame([replica.admission.history.id], during, 'before any handshake');
     await cluster.ready();
   }

@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import t, { type Test } from 'tap';
 import { bareProbeResponse } from '../../../../../src/api/http/bare-probe.js';
-import { PEER_CAPABILITY } from '../../../../../src/base/releases.js';
 import { membersDocument } from '../../../../../src/api/http/views/members.js';
 import { hasLeft } from '../../../../../src/client/member-progress.js';
 import type { MembersView } from '../../../../../src/client/members.js';
@@ -28,13 +27,11 @@ async function start(
   t: Test,
   name: keyof typeof KEYSPACES | 'all' = 'likes',
   api: object = {},
-  older?: string,
 ): Promise<VirtualCluster> {
   const replicas = [1, 2, 3].map((number) => ({ redis: `127.0.0.1:610${number}` }));
   const keyspaces = name === 'all' ? KEYSPACES : { default: {}, [name]: KEYSPACES[name] };
   const cluster = await VirtualCluster.start(t, {
     topology: { api, replicas, keyspaces },
-    setup: (id) => (id === older ? { release: { protocol: PEER_CAPABILITY.yieldsSlots - 1 } } : {}),
   });
   await cluster.lead('n1');
   return cluster;
@@ -165,13 +162,12 @@ for (const keyspace of NAMES) {
   });
 }
 
-for (const [title, api, older, expected] of [
-  ['omits a leaving replica', { redisStandalone: false }, undefined, false],
-  ['omits a leaving replica in cluster mode', { redisCluster: true }, undefined, false],
-  ['names a leaving master as long as an older replica does', { redisCluster: true }, 'n3', true],
+for (const [title, api] of [
+  ['omits a leaving replica', { redisStandalone: false }],
+  ['omits a leaving replica in cluster mode', { redisCluster: true }],
 ] as const) {
   t.test(`CLUSTER SLOTS ${title}`, async (t) => {
-    const cluster = await start(t, 'likes', api, older);
+    const cluster = await start(t, 'likes', api);
     const removal = removeFirst(cluster);
     await cluster.until('the departure', () =>
       cluster.running.every(({ replica }) => replica.departure.departing.length > 0),
@@ -179,7 +175,7 @@ for (const [title, api, older, expected] of [
     for (const id of ['n1', 'n2']) {
       const socket = connectTo(cluster.node(id));
       await ask(cluster, socket, 'SELECT likes');
-      t.equal((await ask(cluster, socket, 'CLUSTER SLOTS'))?.includes(':6101'), expected, id);
+      t.equal((await ask(cluster, socket, 'CLUSTER SLOTS'))?.includes(':6101'), false, id);
     }
     await removal;
   });
@@ -312,7 +308,7 @@ t.test('a replica that learns of its removal from a refusal lists itself as remo
   t.equal(hasLeft(membersDocument(router) as unknown as MembersView, 'n3'), true);
 });
 
-t.test('two leavers turn unready together, and are gone within the 10 s that a client of 0.6 waits', async (t) => {
+t.test('two leavers turn unready together, and are gone within 10 s', async (t) => {
   const cluster = await VirtualCluster.start(t, { topology: { replicas: 5 } });
   const leavers = ['n4', 'n5'];
   const probe = (): unknown[] =>

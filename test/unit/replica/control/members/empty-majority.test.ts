@@ -49,7 +49,7 @@ for (const keyspace of [{ engine: 'lww' }, { engine: 'causal' }, { engine: 'caus
 }
 
 /** Below feature level 7 a cluster without a system group has no history id, so its histories merge. */
-const WITHOUT_IDS = { hasDisks: true, setup: () => ({ release: RELEASE_0_7 }) };
+const WITHOUT_IDS = { hasDisks: true, setup: () => ({ release: { level: RELEASE_0_7.level } }) };
 
 for (const engine of ['lww', 'causal']) {
   for (const isCollected of [false, true]) {

@@ -15,7 +15,7 @@ t.test('the replacement of a lost host cancels the split that waits for that hos
     'it is placed',
   );
   cluster.isolate(lost);
-  t.ok(await store.replace(record, splitBegun(record, true)));
+  t.ok(await store.replace(record, splitBegun(record)));
   await cluster.start('n4');
   t.equal(await change(cluster, 'n2', add('n4', lost), 20_000), 'ok');
   t.strictSame(

@@ -31,7 +31,6 @@ export function situation(cluster: Membership, groups: readonly GroupState[], do
     candidates: [],
     dead: [],
     rebuilding: null,
-    isOlder: () => false,
     tunnelledThrough: () => [],
     isFull: () => false,
     absentMs: () => 0,

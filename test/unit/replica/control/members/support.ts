@@ -50,8 +50,8 @@ export function found(
   return VirtualCluster.start(t, { hasDisks, topology, setup: (id) => (id === 'n3' ? third : {}) });
 }
 
-/** The setup of a replica of 0.5. */
-export const OF_0_5: ReplicaSetup = { release: RELEASE_0_5, without: { addressExchange: true } };
+/** The setup of a replica that holds the cluster at the feature level of 0.5. */
+export const OF_0_5: ReplicaSetup = { release: { level: RELEASE_0_5.level }, without: { addressExchange: true } };
 
 /** A running replica with the parts of its control plane. */
 export function controlOf(cluster: VirtualCluster, id: string) {

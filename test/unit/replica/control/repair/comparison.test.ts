@@ -49,7 +49,7 @@ function group(rateBytes = 2 * 1024 * 1024) {
       members: new Map([[GROUP, memberOf(at)]]),
       rateBytes,
       isSound: () => member.damage === null,
-      canAsk: (peer) => members[IDS.indexOf(peer)]?.isUp === true,
+      isUp: (peer) => members[IDS.indexOf(peer)]?.isUp === true,
       send: (_, message) => {
         const to = IDS.indexOf(message.to);
         comparisons[to]?.onMessage(memberOf(to), message, nowMs);

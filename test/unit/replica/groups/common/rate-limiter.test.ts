@@ -90,7 +90,7 @@ for (const compresses of [false, true]) {
       ...link.options,
       store,
       stats,
-      compresses: () => compresses,
+      compresses,
       send: ({ data, sequence }) => link.onChunk(sequence, data.length),
       onSent: () => undefined,
     });

@@ -1,6 +1,5 @@
 import t, { type Test } from 'tap';
 import { replicaId } from '../../../../../src/base/brand.js';
-import { RELEASE_0_2 } from '../../../../../src/base/releases.js';
 import { VERIFY_MS } from '../../../../../src/replica/groups/leaderless/member.js';
 import { converged, prepareLeaderless, type LeaderlessCluster } from '../../../../fixtures/replica/engine-clusters.js';
 import { del, put, read } from '../../../../fixtures/replica/leaderless-caller.js';
@@ -67,19 +66,6 @@ t.test('the active groups of a replica gossip in the same turns', async (t) => {
   t.ok(rounds > 3 * 15 && rounds < 3 * 25, `${rounds} rounds of three replicas in 20 intervals`);
   const turnsPerRound = (sum(cluster, 'turns') - turns) / rounds;
   t.ok(turnsPerRound <= 5, `${turnsPerRound} turns per round: one to ask, and two per peer for its answers`);
-});
-
-t.test('a group keeps gossiping while a peer of an older release is connected', async (t) => {
-  const older = { release: RELEASE_0_2, without: { addressExchange: true } };
-  const cluster = prepareLeaderless(t, { setup: (id) => (id === 'n3' ? older : {}) });
-  await cluster.startAll();
-  await cluster.sleep(2000);
-  const { member } = cluster.node('n1');
-  const { rounds } = member.status().counters;
-  await cluster.sleep(20 * GOSSIP_MS);
-  t.ok(member.status().counters.rounds - rounds >= 15);
-  await cluster.stop('n3');
-  await quiescent(cluster);
 });
 
 t.test('a quiescent group serves every level, scrubs, and collects tombstones', async (t) => {

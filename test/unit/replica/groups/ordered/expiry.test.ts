@@ -1,5 +1,4 @@
 import t from 'tap';
-import { PEER_CAPABILITY } from '../../../../../src/base/releases.js';
 import type { Operation } from '../../../../../src/state-machine/index.js';
 import type { Consistency } from '../../../../../src/replica/router.js';
 import { Caller } from '../../../../fixtures/replica/caller.js';
@@ -8,12 +7,6 @@ import { aheadBy } from '../../../../fixtures/replica/test-time.js';
 import { until } from '../../../../fixtures/until.js';
 import type { VirtualNode } from '../../../../fixtures/virtual-cluster.js';
 import { bytes } from '../../../kv/support.js';
-
-/** A release from before expiry and transactions. */
-const OLDER = {
-  release: { protocol: PEER_CAPABILITY.transactions - 1, level: 0 },
-  without: { systemGroup: true, addressExchange: true },
-};
 
 const putFor = (key: string, ttlMs: number) => ({ op: 'put', key, value: bytes('v'), ttlMs }) as const;
 
@@ -90,14 +83,3 @@ t.test('semisync: the leader shows nothing that has expired', async (t) => {
   await expired(cluster.node('n1'), 'other', 'strong');
   await expired(cluster.node('n2'), 'short', 'follower');
 });
-
-t.test(
-  'beside a member of an older version, which would keep it for ever, nothing that expires is written',
-  async (t) => {
-    const cluster = await startRaft(t, { setup: (id) => (id === 'n3' ? OLDER : {}) });
-    const caller = new Caller();
-    const { keyspace } = await cluster.leader();
-    t.hasStrict(await caller.submit(keyspace, putFor('a', 50)), { ok: false, code: 'unsupported_operation' });
-    t.matchStrict(await caller.put(keyspace, 'a', '1'), { ok: true });
-  },
-);

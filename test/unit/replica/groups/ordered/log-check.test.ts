@@ -17,7 +17,7 @@ function sideOf(name: string, role: string, { forcedTerm = 0, id }: Side) {
     delivered: [] as EngineMessage[],
     confirmations: [] as (() => void)[],
     events: [] as string[],
-    compares: true as boolean | null,
+    isUp: true,
   };
   const termStarts = [{ index: logIndex(1), term: term(2), id }];
   const log = { role, term: term(2), commitIndex: logIndex(3), lastIndex: logIndex(3), termStarts };
@@ -27,7 +27,8 @@ function sideOf(name: string, role: string, { forcedTerm = 0, id }: Side) {
     logger: silentLogger,
     log: () => ({ ...log, termOf: () => term(2) }),
     forcedTerm: () => term(forcedTerm),
-    compares: () => seen.compares,
+    compares: true,
+    isUp: () => seen.isUp,
     send: (message) => seen.sent.push(message),
     deliver: (message) => seen.delivered.push(message),
     confirm: (onConfirmed) => seen.confirmations.push(onConfirmed),
@@ -113,14 +114,14 @@ t.test('a candidate adopts no log of another history', (t) => {
   t.end();
 });
 
-t.test('an older term and an older release pass, and a disconnected peer waits', (t) => {
+t.test('an older term passes, and a disconnected peer waits', (t) => {
   const { b } = meet({ id: 8 });
   b.check.onMessage(heartbeat(1, 1));
-  b.compares = null;
+  b.isUp = false;
   b.check.onMessage(heartbeat(2));
-  t.strictSame(b.delivered, [heartbeat(1, 1)]);
-  b.compares = false;
+  t.strictSame([b.delivered, b.sent], [[heartbeat(1, 1)], []]);
+  b.isUp = true;
   b.check.onMessage(heartbeat(3));
-  t.strictSame([b.delivered.slice(1), b.sent], [[heartbeat(2), heartbeat(3)], []]);
+  t.strictSame([b.delivered.length, b.sent.map(({ type }) => type)], [1, ['compareRequest']]);
   t.end();
 });

@@ -152,7 +152,7 @@ for (const engine of ['raft', 'semisync']) {
   }
 
   t.test(`${engine}: an upgraded cluster is protected`, async (t) => {
-    let setup: ReplicaSetup = { release: RELEASE_0_7 };
+    let setup: ReplicaSetup = { release: { level: RELEASE_0_7.level } };
     const cluster = await start(t, keyspace, () => setup);
     setup = {};
     for (const id of cluster.ids) {

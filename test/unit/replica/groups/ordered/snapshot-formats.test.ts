@@ -16,7 +16,7 @@ function runStore(): CheckpointStore {
 }
 
 /** Streams snapshots until one is installed. Returns the kind of the second chunk of each attempt. */
-async function transfer(from: CheckpointStore, to: CheckpointStore, knowsRuns: boolean): Promise<number[]> {
+async function transfer(from: CheckpointStore, to: CheckpointStore): Promise<number[]> {
   const [leader, follower] = [replicaId('n1'), replicaId('n2')];
   const common = { stats: createMemberStats(), logger: silentLogger };
   const chunks: SnapshotChunk[] = [];
@@ -29,8 +29,7 @@ async function transfer(from: CheckpointStore, to: CheckpointStore, knowsRuns: b
     send: (chunk) => chunks.push(chunk),
     onSent: () => undefined,
     nowMs: () => nowMs,
-    compresses: () => true,
-    knowsRuns: () => knowsRuns,
+    compresses: true,
   });
   const receiver = new SnapshotReceiver({
     ...common,
@@ -56,18 +55,17 @@ async function transfer(from: CheckpointStore, to: CheckpointStore, knowsRuns: b
   return kinds;
 }
 
-t.test('a snapshot is sent as runs only where protocol and store allow it', async (t) => {
+t.test('a snapshot is sent as runs only where the store allows it', async (t) => {
   const [packedPairs, manifest] = [3, 4];
   const from = runStore();
   await from.write(markAt(1), thousandPairs(30));
   await from.write(markAt(2), [put('new', 'value')], [['k0100', 'k0200']]);
   const cases = [
-    ['both keep runs', runStore(), true, [manifest]],
-    ['an older protocol', runStore(), false, [packedPairs]],
-    ['another store', new MemoryCheckpoint(), true, [manifest, packedPairs]],
+    ['both keep runs', runStore(), [manifest]],
+    ['another store', new MemoryCheckpoint(), [manifest, packedPairs]],
   ] as const;
-  for (const [name, to, knowsRuns, kinds] of cases) {
-    t.strictSame(await transfer(from, to, knowsRuns), kinds, name);
+  for (const [name, to, kinds] of cases) {
+    t.strictSame(await transfer(from, to), kinds, name);
     t.equal(contentOf(to), contentOf(from));
   }
 });

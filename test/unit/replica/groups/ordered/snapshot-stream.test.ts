@@ -27,7 +27,6 @@ class Bench {
   nowMs = 0;
   applied: LogIndex = logIndex(0);
   locked = false;
-  answersProbes = true;
   roomBytes = Infinity;
   readonly chunks: SnapshotChunk[] = [];
   readonly answers: RaftMessage[] = [];
@@ -47,7 +46,6 @@ class Bench {
       send: (piece) => this.chunks.push(piece),
       onSent: (peer, index, ok) => this.steps.push({ type: 'snapshotSent', peer, index, ok }),
       nowMs: () => this.nowMs,
-      answersProbes: () => this.answersProbes,
     });
     this.receiver = new SnapshotReceiver({
       self: N2,
@@ -207,13 +205,6 @@ t.test('a slow link carries few probes, and no chunk twice', async (t) => {
   t.ok(bench.answers.every((answer) => answer.type === 'snapshotChunkResponse' && answer.ok));
   await bench.deliver();
   t.equal(bench.installed, 1);
-});
-
-t.test('a peer of an older release gets no probe', async (t) => {
-  const bench = await midway();
-  bench.answersProbes = false;
-  bench.sender.check(term(1), 5000);
-  t.equal(bench.chunks.length, 4);
 });
 
 t.test('a stream is not continued by the chunks of a restarted sender', async (t) => {

@@ -47,9 +47,9 @@ t.test('by default a lease read takes a round', async (t) => {
 const [LEADER, OTHER] = ['n2', 'n3'] as [ReplicaId, ReplicaId];
 const ROUTE = { to: SELF, term: 1 as Term };
 
-function follower(assumesPromises: boolean): RaftMember {
+function follower(): RaftMember {
   const voters = [SELF, LEADER, OTHER];
-  return loneMember({ voters, electionTicks: [10, 20], heartbeatTicks: 4, leaseReads: true, assumesPromises });
+  return loneMember({ voters, electionTicks: [10, 20], heartbeatTicks: 4, leaseReads: true });
 }
 
 function heartbeat(member: RaftMember, quiesce: boolean): ReturnType<typeof turnOf> {
@@ -57,13 +57,12 @@ function heartbeat(member: RaftMember, quiesce: boolean): ReturnType<typeof turn
   return turnOf(member).filter(({ type }) => type === 'heartbeatResponse');
 }
 
-t.test('a leader that assumes promises gets one even for an offer of quiescence', async (t) => {
-  t.matchStrict(heartbeat(follower(true), true), [{ quiesce: false, promiseMs: 100 }]);
-  t.matchStrict(heartbeat(follower(false), true), [{ promiseMs: undefined }]);
+t.test('an offer of quiescence gets no promise', async (t) => {
+  t.matchStrict(heartbeat(follower(), true), [{ promiseMs: undefined }]);
 });
 
 t.test('rule L10: the ticks of a stall before a heartbeat do not count towards its promise', async (t) => {
-  const member = follower(false);
+  const member = follower();
   const grantsVote = (): boolean => {
     const log = { lastIndex: 0 as LogIndex, lastTerm: 0 as Term };
     const request = { from: OTHER, ...ROUTE, term: 2 as Term, preVote: true, transfer: false, ...log };

@@ -14,7 +14,7 @@ class Replicas {
   readonly groups: readonly Network[];
   /** The outcomes so far, as `<replica><group>=<index>`. */
   readonly outcomes: string[] = [];
-  readonly older = new Set<string>();
+  readonly down = new Set<string>();
   wire: ReadRoundMessage[] = [];
   readonly #rounds = new Map<string, SharedReadRounds>();
 
@@ -36,7 +36,7 @@ class Replicas {
       clock: { monotonicMs: () => 0, wallMs: () => 0 },
       prng: createPrng(seed).fork(id),
       timeoutMs: TIMEOUT_MS,
-      canAsk: (peer) => !this.older.has(peer),
+      isUp: (peer) => !this.down.has(peer),
       nameFor: (_peer, group) => group,
       memberNamed: (name) => (Number(name) < this.groups.length ? this.#member(id, Number(name)) : undefined),
       send: (message) => void this.wire.push(message),
@@ -182,12 +182,12 @@ t.test('a lost link, a dropped request and a timeout hand the read to the engine
   }
 });
 
-t.test('peers of an older version are not asked, nor does a sole voter ask', async (t) => {
+t.test('disconnected peers are not asked, nor does a sole voter ask', async (t) => {
   const replicas = new Replicas('abc', 'ab');
-  replicas.older.add('b');
+  replicas.down.add('b');
   t.strictSame(replicas.read('a', 0, 1), [true, false]);
   t.hasStrict(replicas.wire, arrayWith({ length: 1, 0: { to: 'c' } }));
-  replicas.older.add('c');
+  replicas.down.add('c');
   t.strictSame(replicas.read('a', 0), [false]);
   t.strictSame(new Replicas('a', 'a').read('a', 0), [false]);
 });

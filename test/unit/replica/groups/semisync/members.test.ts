@@ -72,11 +72,6 @@ t.test('a change that cannot be made is refused', async (t) => {
   await t.rejects(change(members, { op: 'promote', replica: 'n4' as ReplicaId, untilCaughtUp: true }), {
     code: exactly('unknown_member'),
   });
-  members.old.add('n2');
-  await t.rejects(change(members, removing('n3')), {
-    code: exactly('unsupported_by_engine'),
-    message: /n2 runs a version/,
-  });
 });
 
 t.test('one who stops leading, or the replica, answers what is open', async (t) => {

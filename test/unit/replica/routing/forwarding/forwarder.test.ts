@@ -37,7 +37,7 @@ class Links {
       requestTimeoutMs: 5000,
       sessionWaitMs: 1000,
       holders: () => [N1, N2, N3],
-      canAsk: (replica) => this.up.has(replica),
+      isUp: (replica) => this.up.has(replica),
       send: (_group, message) => void this.sent.push(message),
     });
   }

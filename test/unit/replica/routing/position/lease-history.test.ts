@@ -19,7 +19,6 @@ function trackerOf(lineage: Lineage): LineageTracker {
     scheduler,
     waitMs: 1,
     hasIdentity: true,
-    hasOlderPeers: () => false,
   });
 }
 

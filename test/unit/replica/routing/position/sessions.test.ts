@@ -39,7 +39,6 @@ class Served {
       scheduler,
       waitMs: 1,
       hasIdentity: true,
-      hasOlderPeers: () => false,
     });
     this.keyspace = new RoutedKeyspace(this.#target(partitions, ''), {
       scheduler,

@@ -65,7 +65,7 @@ function routed(engine: 'raft' | 'semisync', isHeld: boolean) {
         sessionWaitMs: 1000,
         holders: () => [SELF, PEER],
         ownGroup: () => (self === SELF ? route.own : (peer as never)),
-        canAsk: () => state.isLinked,
+        isUp: () => state.isLinked,
         send: (group, message) => link.push(() => ends[1 - at]?.onMessage(group, message)),
         publish: () => undefined,
       }),

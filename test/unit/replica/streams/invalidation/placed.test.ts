@@ -1,6 +1,5 @@
 /** Invalidation at a replica without a copy, and across changes of the route. */
 import t from 'tap';
-import { RELEASE_0_5 } from '../../../../../src/base/releases.js';
 import { STALE_MS } from '../../../../../src/lab/sim/checks/mixed/tracking.js';
 import { CALM_MS, groupAt, Stage, type Client } from './stage.js';
 
@@ -46,15 +45,6 @@ t.test('each of two holders that lag differently reports the changes after its o
     await stage.redis.sleep(CALM_MS);
   }
   t.fail('the preferred holder serves its old value');
-});
-
-t.test('reads from a 0.5 holder are invalidated at each tick', async (t) => {
-  const stage = await Stage.start(t, PLACED, { protocol: RELEASE_0_5.protocol });
-  const client = await stage.track(stage.nodes[2]);
-  for (const read of ['first', 'second']) {
-    await client.call('get k');
-    t.ok(await client.isInvalidatedWithin(600), `the ${read} read is invalidated`);
-  }
 });
 
 t.test('a move and a split empty caches, and later changes are reported by name', async (t) => {

@@ -47,14 +47,12 @@ class ManualTimers implements Scheduler {
 interface NodeOptions {
   readonly scheduler?: Scheduler;
   readonly subscriptionBytes?: number;
-  /** The version of the peer protocol that n3 speaks. */
-  readonly thirdVersion?: number;
 }
 
 async function startNodes(
   t: Test,
   network: MemoryNetwork,
-  { scheduler, thirdVersion, ...limits }: NodeOptions = {},
+  { scheduler, ...limits }: NodeOptions = {},
 ): Promise<readonly [Node, Node, Node]> {
   const handlers: TransportHandlers = {
     onMessages: () => t.fail('these messages belong to no group'),
@@ -70,8 +68,6 @@ async function startNodes(
       id,
       IDS.filter((other) => other !== id),
     );
-    const versionOf = links.versionOf.bind(links);
-    links.versionOf = (peer) => (peer === IDS[2] ? thirdVersion : undefined) ?? versionOf(peer);
     const sends: number[] = [];
     const send = links.send.bind(links);
     links.send = (to, envelopes) => sends.push(envelopes.length) > 0 && send(to, envelopes);
@@ -201,14 +197,6 @@ t.test('a subscription is confirmed when every connected replica knows it', asyn
   const last = subscribed(first, 'g');
   network.cut(first.id, third.id);
   await t.resolves(last, 'a lost link ends the wait');
-});
-
-t.test('a replica of protocol 6 is not waited for', async (t) => {
-  const network = new MemoryNetwork();
-  const [first, second, third] = await startNodes(t, network, { scheduler: new ManualTimers(), thirdVersion: 6 });
-  network.pause(third.id, true);
-  await subscribed(first, 'a');
-  t.equal(say(second.pubsub, 'a', 'x'), 1);
 });
 
 t.test('a peer with more names than fit is sent every message, until they fit again', async (t) => {

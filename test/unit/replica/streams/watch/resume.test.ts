@@ -4,7 +4,6 @@ import { replicaId } from '../../../../../src/base/brand.js';
 import type { Scheduler } from '../../../../../src/base/scheduler.js';
 import { PartitionedKeyspace } from '../../../../../src/replica/routing/partitioned/keyspace.js';
 import { LineageTracker } from '../../../../../src/replica/routing/position/lineage-tracker.js';
-import { paddedId, parseId } from '../../../../../src/replica/routing/position/text.js';
 import { RoutedKeyspace } from '../../../../../src/replica/routing/routed-keyspace.js';
 import { openWatch } from '../../../../../src/replica/streams/watch/keyspace-watch.js';
 import { findStart, type WatchRequest } from '../../../../../src/replica/streams/watch/start.js';
@@ -13,11 +12,9 @@ import { FakeKeyspace } from '../../../../fixtures/fake-keyspace.js';
 
 type Request = Omit<WatchRequest, 'filter' | 'keyspace'>;
 
-/** The ids that release 0.2 accepts for one partition. */
-const OLD_ID = /^(\d{1,16})(?:-(\d{1,16}))?$/;
 const filter = { prefix: '' };
 
-/** A keyspace beside a replica of release 0.2, with every partition at revision 2. Timers run on `expire`. */
+/** A keyspace with every partition at revision 2. Timers run on `expire`. */
 class Served {
   readonly keyspace: RoutedKeyspace;
   groups: FakeKeyspace[] = [];
@@ -36,7 +33,7 @@ class Served {
     const scheduler = this.#scheduler;
     this.#tracker = new LineageTracker(
       { history: { cluster: 'aa', created: 0 }, partitions, isSplit: false },
-      { name: 'k', scheduler, waitMs: 1, hasIdentity: true, hasOlderPeers: () => true },
+      { name: 'k', scheduler, waitMs: 1, hasIdentity: true },
     );
     this.keyspace = new RoutedKeyspace(this.#target(partitions), {
       scheduler,
@@ -89,10 +86,9 @@ class Served {
   }
 }
 
-t.test('beside an older release, a watch of a partition resumes in its children', async (t) => {
+t.test('a watch of a partition resumes in its children', async (t) => {
   const served = new Served(2);
   const after = await served.firstId({ partition: 1 });
-  t.equal(Number(OLD_ID.exec(after)?.[1]), 2, 'the older release reads the revision');
   t.equal(await served.start({ partition: 1, after }), '1@2');
   served.split();
   t.equal(await served.start({ partition: 1, after }), '2@2 3@2');
@@ -146,16 +142,4 @@ t.test('a replica that may have missed a split gives no final refusal', async (t
   const start = served.start({ partition: 3 });
   served.split();
   t.equal(await start, '3@now', 'the split arrives during the read');
-});
-
-t.test('leading zeros carry the partition count, as far as older releases read them', async (t) => {
-  for (const partitions of [1, 2, 64, 4096]) {
-    for (const mark of ['0', '10', '999', '0-3', '100-12345678']) {
-      const id = paddedId(mark, partitions) ?? '';
-      t.matchStrict(id, OLD_ID);
-      t.strictSame(parseId(id), { ...parseId(mark), partitions }, id);
-    }
-  }
-  t.equal(paddedId('1000', 4096), null);
-  for (const id of ['0', '10', '01,2', '000000000000001']) t.equal(parseId(id)?.partitions, undefined, id);
 });

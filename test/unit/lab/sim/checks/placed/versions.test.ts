@@ -1,6 +1,6 @@
 import t from 'tap';
 import type { GroupId } from '../../../../../../src/base/brand.js';
-import { CURRENT_RELEASE, RELEASE_0_2, RELEASE_0_3, type Release } from '../../../../../../src/base/releases.js';
+import { CURRENT_RELEASE, PREVIOUS_RELEASE, type Release } from '../../../../../../src/base/releases.js';
 import type { EngineMessage } from '../../../../../../src/engines/messages.js';
 import { BatchBuilder } from '../../../../../../src/kv/batch-builder.js';
 import type { Command } from '../../../../../../src/kv/types.js';
@@ -17,10 +17,10 @@ function appendOf(command: Command): object {
 }
 
 t.test('the feature level neither passes the release of a stopped replica nor falls', async (t) => {
-  const checks = new VersionChecks(() => [processOf(RELEASE_0_3)]);
-  checks.onTurn(processOf(CURRENT_RELEASE, 2));
-  t.throws(() => checks.onTurn(processOf(CURRENT_RELEASE, 1)), /level-never-falls/);
-  t.throws(() => checks.onTurn(processOf(CURRENT_RELEASE, 3)), /level-supported/);
+  const checks = new VersionChecks(() => [processOf(PREVIOUS_RELEASE)]);
+  checks.onTurn(processOf(CURRENT_RELEASE, 8));
+  t.throws(() => checks.onTurn(processOf(CURRENT_RELEASE, 7)), /level-never-falls/);
+  t.throws(() => checks.onTurn(processOf(CURRENT_RELEASE, 9)), /level-supported/);
 });
 
 t.test('a data directory that returns after its replacement is held to its own level', async (t) => {
@@ -33,15 +33,12 @@ t.test('a data directory that returns after its replacement is held to its own l
 });
 
 t.test('a message is unreadable for the releases before the one that introduced its content', async (t) => {
-  const releases = [RELEASE_0_2, RELEASE_0_3, CURRENT_RELEASE];
-  const closing = (closes: number): object => appendOf({ operations: [{ op: 'delete', key: 'k' }], closes });
+  const releases = [PREVIOUS_RELEASE, CURRENT_RELEASE];
   const firstReaders: readonly (readonly [object, Release])[] = [
-    [closing(2), RELEASE_0_2],
-    [closing(3), RELEASE_0_3],
-    [{ type: 'readRoundRequest' }, RELEASE_0_3],
-    [appendOf({ operations: [], level: 2 }), RELEASE_0_3],
-    [appendOf({ operations: [], level: 3 }), CURRENT_RELEASE],
-    [{ type: 'diskReport' }, CURRENT_RELEASE],
+    [{ type: 'readRoundRequest' }, PREVIOUS_RELEASE],
+    [appendOf({ operations: [], level: 8 }), PREVIOUS_RELEASE],
+    [appendOf({ operations: [], level: 9 }), CURRENT_RELEASE],
+    [{ type: 'numberClaims' }, CURRENT_RELEASE],
   ];
   for (const [message, first] of firstReaders) {
     for (const release of releases) {

@@ -3,7 +3,6 @@ import t, { type Test } from 'tap';
 import { assertDefined } from '../../../../../src/base/assert.js';
 import { groupId } from '../../../../../src/base/brand.js';
 import { silentLogger } from '../../../../../src/base/logger.js';
-import { RELEASE_0_7 } from '../../../../../src/base/releases.js';
 import { Warnings } from '../../../../../src/host/warnings.js';
 import { createMetrics } from '../../../../../src/observe/metrics.js';
 import { RestartToRepair } from '../../../../../src/replica/control/repair/directory.js';
@@ -30,7 +29,6 @@ class LapsedCluster {
       hasDisks: true,
       mayFail: true,
       topology: { keyspaces: { ...LEADERLESS, orders }, repair: { auto: true } },
-      setup: () => ({ release: RELEASE_0_7 }),
     });
     await controlOf(cluster, 'n1').system.create('created', { engine: 'raft' });
     for (const name of ['default', 'orders', 'created']) t.equal(await put(cluster, 'n3', name, 'k'), 'ok');
@@ -65,24 +63,26 @@ class LapsedCluster {
     await this.cluster.ready();
   }
 
-  /** Restarts the replica with this release, and again if it asks for that. */
-  async upgrade(id: string, edited = EDITED): Promise<void> {
+  /** Stops the whole cluster, and starts it with this release. A replica is restarted if it asks for that. */
+  async upgrade(third = EDITED): Promise<void> {
     const { cluster } = this;
-    const setup = { ...edited, release: {}, note: undefined };
-    await cluster.stop(id);
-    cluster.isolate(id, false);
-    this.#swapFormation(id, this.#formations.get(id) ?? null);
-    await cluster.start(id, setup);
+    const setupOf = (id: string) => ({ ...(id === 'n3' ? third : EDITED), note: undefined });
+    await cluster.stopAll();
+    for (const id of FOUNDERS) {
+      cluster.isolate(id, false);
+      this.#swapFormation(id, this.#formations.get(id) ?? null);
+      await cluster.start(id, setupOf(id));
+    }
     await cluster.sleep(5000);
     if (cluster.failures[0] instanceof RestartToRepair) {
       cluster.failures.shift();
-      await cluster.restart(id, setup);
+      await cluster.restart('n3', setupOf('n3'));
       await cluster.sleep(5000);
     }
   }
 
-  failing(id: string, keyspaces?: readonly string[]): readonly string[] {
-    const checks = this.cluster.node(id).router.readiness(keyspaces);
+  failing(id: string): readonly string[] {
+    const checks = this.cluster.node(id).router.readiness();
     return checks.flatMap(({ detail, name, ok }) => (ok ? [] : `${name}: ${detail}`));
   }
 
@@ -105,51 +105,30 @@ class LapsedCluster {
 const ORDERS = { raft: {}, semisync: { engine: 'semisync', leader: 'n3', writeQuorum: 2 } };
 
 for (const [engine, orders] of Object.entries(ORDERS)) {
-  t.test(`${engine}: each upgraded replica is ready before the next one is upgraded`, async (t) => {
+  t.test(`${engine}: the upgraded replicas are ready, and serve the keyspace that was created`, async (t) => {
     const lapsed = await LapsedCluster.start(t, orders);
     const { cluster } = lapsed;
+    await lapsed.upgrade();
     for (const id of FOUNDERS) {
-      await lapsed.upgrade(id);
-      for (const each of FOUNDERS) t.strictSame(lapsed.failing(each), [], `${each} after the upgrade of ${id}`);
+      t.strictSame(lapsed.failing(id), [], id);
       t.equal(lapsed.warnsOfKeyspace(id), false);
       t.equal(await put(cluster, id, 'default', id), 'ok');
-      if (id === 'n1') t.equal(lapsed.failing(id, ['created']).length, 1, 'a probe that names a keyspace waits for it');
     }
     t.equal(cluster.node('n1').router.keyspace('orders'), undefined, 'the deletion is complete');
     t.equal(await put(cluster, 'n3', 'created', 'later'), 'ok');
-    await cluster.stop('n2');
-    await cluster.stop('n3');
-    await cluster.sleep(5000);
-    t.matchStrict(lapsed.failing('n1').join(), /group created/, 'all keyspaces count again');
     t.strictSame(cluster.failures, []);
   });
 }
-
-t.test('a replica that is rebuilt with the system group does not pass for one without it', async (t) => {
-  const cluster = await VirtualCluster.start(t, {
-    hasDisks: true,
-    topology: { keyspaces: { ...LEADERLESS, orders: {} }, repair: { auto: true } },
-  });
-  await cluster.wipe('n3');
-  await cluster.start('n3');
-  await cluster.ready();
-  await cluster.sleep(2000);
-  t.notOk(cluster.running.some(({ replica }) => replica.awaitsUpgrade('created')));
-});
 
 for (const [name, keyspaces] of Object.entries({ joins: LEADERLESS, declares: { ...LEADERLESS, orders: {} } })) {
   t.test(`a directory that was admitted without the system group is rebuilt once it ${name} one`, async (t) => {
     const lapsed = await LapsedCluster.start(t, {});
     const { cluster } = lapsed;
     await lapsed.wipe('n3');
-    await lapsed.upgrade('n1');
-    await lapsed.upgrade('n2');
-    const { isReplacement } = cluster.node('n3').replica.repair;
-    t.strictSame([isReplacement, lapsed.failing('n1'), lapsed.failing('n2'), lapsed.failing('n3')], [true, [], [], []]);
     cluster.isolate('n3');
     t.equal(await put(cluster, 'n3', 'default', 'lone'), 'ok');
     await cluster.sleep(1000);
-    await lapsed.upgrade('n3', { topology: { keyspaces } });
+    await lapsed.upgrade({ topology: { keyspaces } });
     t.strictSame(lapsed.failing('n3'), []);
     const has = (id: string, keyspace: string, key: string): boolean =>
       [...cluster.node(id).replica.members.values()].some(
@@ -163,7 +142,7 @@ for (const [name, keyspaces] of Object.entries({ joins: LEADERLESS, declares: { 
     await cluster.stop('n1');
     await cluster.leader(groupId('orders', 0));
     t.equal(await put(cluster, 'n3', 'orders', 'later'), 'ok', 'n3 votes');
-    const { replica } = await cluster.restart('n3', { topology: { keyspaces }, release: {} });
+    const { replica } = await cluster.restart('n3', { topology: { keyspaces } });
     t.strictSame([replica.repair.status().rebuilding, cluster.failures], [[], []], 'the rebuild is not repeated');
   });
 }
