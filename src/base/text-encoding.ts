@@ -6,6 +6,8 @@ const MARKS: Readonly<Record<string, string>> = { '255,254': 'utf-16le', '254,25
 
 export const NOT_UTF8 = 'is not UTF-8; save the file as UTF-8';
 export const HAS_ZEROS = 'has zero bytes, as UTF-16 without a byte-order mark does; save the file as UTF-8';
+/** A secret is never trimmed, since its stored hash may include the space. */
+export const OUTER_SPACE = 'the first line begins or ends with white space, which counts as part of the password';
 
 /** The encoding that a file's byte-order mark declares. Windows PowerShell's `>` and Notepad's "Unicode" write UTF-16 with one. */
 export function encodingOf(bytes: Uint8Array): string {

@@ -3,7 +3,7 @@ import { createInterface } from 'node:readline';
 import { Writable } from 'node:stream';
 import { Option, type Command } from 'commander';
 import { KvorumError } from '../base/errors/error.js';
-import { secretIn } from '../base/text-encoding.js';
+import { OUTER_SPACE, secretIn } from '../base/text-encoding.js';
 import type { Credentials } from '../client/users.js';
 import type { Terminal } from './commands/confirm.js';
 
@@ -66,6 +66,7 @@ export function credentialsOf(command: Command): Credentials {
 export function passwordIn(path: string): string {
   try {
     const password = secretIn(readFileSync(path === '-' ? 0 : path));
+    if (password.trim() !== password) process.stderr.write(`warning: ${path}: ${OUTER_SPACE}\n`);
     if (password !== '') return password;
   } catch (error) {
     const reason = error instanceof Error ? error.message : String(error);

@@ -75,3 +75,10 @@ t.test('password files are decoded alike by the replica and the command line', a
     await t.rejects(userOfTopology(topology), { message }, encoding);
   }
 });
+
+t.test('white space around a password is kept, with a warning', async (t) => {
+  const path = join(testDirectory(t, { password: 'secret-123 \n' }), 'password');
+  const written = t.capture(process.stderr, 'write', () => true);
+  t.equal(passwordIn(path), 'secret-123 ');
+  t.matchStrict(written()[0]?.args[0], /^warning: .*password: the first line begins or ends with white space/);
+});
