@@ -43,7 +43,7 @@ export function keyBytes(key: Bytes): Buffer {
 }
 
 /** Checks that a value is a string or Uint8Array. Throws `usage` otherwise. */
-export function checkedBytes(what: string, value: unknown): Bytes {
+function checkedBytes(what: string, value: unknown): Bytes {
   if (typeof value === 'string' || types.isUint8Array(value)) return value;
   throw new KvorumError('usage', `The ${what} is ${nameOf(value)}: give a string or a Uint8Array${asText(value)}`);
 }

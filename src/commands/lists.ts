@@ -287,7 +287,7 @@ function positions(tx: Transaction, args: Arguments): Reply {
 }
 
 /** Declares an argument that is LEFT or RIGHT. */
-export function listEnd(name: string): Argument {
+function listEnd(name: string): Argument {
   return oneOf(name, [word('LEFT'), word('RIGHT')]);
 }
 

@@ -42,7 +42,7 @@ export interface Palette {
 export const PLAIN: Palette = { error: (text) => text, warning: (text) => text, faint: (text) => text };
 
 /** One diagnostic as lines for a person: place and message, then the line of the file with a caret beneath. */
-export function formatDiagnostic(diagnostic: Diagnostic, palette: Palette = PLAIN): string {
+function formatDiagnostic(diagnostic: Diagnostic, palette: Palette = PLAIN): string {
   const { at, excerpt, message, severity } = diagnostic;
   const head = at.kind === 'default' ? '' : `${formatOrigin(at)}: `;
   const lines = [`${head}${palette[severity](severity)}: ${message}`];

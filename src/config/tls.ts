@@ -5,7 +5,7 @@ import type { Environment, ResolvedValue, ResolvedValues } from './layers.js';
 import type { PortKind, TlsConfig, TlsPortConfig } from './topology.js';
 import { show } from './validate.js';
 
-export const PORT_KINDS = ['http', 'redis', 'peer'] as const satisfies PortKind[];
+const PORT_KINDS = ['http', 'redis', 'peer'] as const satisfies PortKind[];
 const FILES = ['cert', 'key', 'ca'] as const;
 
 /** The context for resolving relative paths. */

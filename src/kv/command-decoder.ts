@@ -331,7 +331,7 @@ function add<T>(list: T[], item: T): void {
   list.push(item);
 }
 
-function asksForPrevious(operation: Operation): boolean {
+export function asksForPrevious(operation: Operation): boolean {
   return (operation.op === 'put' || operation.op === 'delete') && operation.returnPrevious === true;
 }
 

@@ -3,6 +3,7 @@ import type { Revision } from '../base/brand.js';
 import { LIMITS } from '../base/limits.js';
 import { Budget, UNLIMITED, WORK } from '../commands/budget.js';
 import { StagedTransaction, type KeysBelow } from '../commands/transaction.js';
+import { asksForPrevious } from '../kv/command-decoder.js';
 import { integerBytes, isInt64, parseInt64 } from '../kv/integer.js';
 import { writesLock } from '../kv/locks.js';
 import type { Condition, Item, Operation, OperationResult, OperationStatus, ValueRef } from '../kv/types.js';
@@ -114,10 +115,6 @@ function succeeded(operation: Operation, outcome: Outcome, before: Item | null, 
     integer: outcome.integer,
     revision: outcome.next === undefined ? (0 as Revision) : revision,
   };
-}
-
-function asksForPrevious(operation: Operation): boolean {
-  return (operation.op === 'put' || operation.op === 'delete') && operation.returnPrevious === true;
 }
 
 const SKIPPED: OperationResult = { status: 'skipped', previous: null, integer: null, revision: 0 as Revision };

@@ -8,7 +8,7 @@ import { errorCode } from './file-system.js';
  * Error codes caused by the machine rather than the data: the same start succeeds once the cause is gone, so a
  * supervisor may retry indefinitely.
  */
-export const MACHINE_CODES = [
+const MACHINE_CODES = [
   'disk_full',
   'too_many_open_files',
   'out_of_memory',

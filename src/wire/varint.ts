@@ -2,9 +2,9 @@ import { WireError } from './wire-error.js';
 
 /** Wire types of protobuf that matter here (https://protobuf.dev/programming-guides/encoding). */
 export const VARINT = 0;
-export const FIXED64 = 1;
+const FIXED64 = 1;
 export const LENGTH_DELIMITED = 2;
-export const FIXED32 = 5;
+const FIXED32 = 5;
 
 /**
  * Walks over protobuf fields of one buffer. Nothing is allocated, every length is checked against `end` before use, and

@@ -12,7 +12,7 @@ import { describedSubcommand, type CommandMetadata } from './metadata.js';
 import { errorLine, Refusal } from './replies.js';
 import type { Request } from './request.js';
 
-export const NOT_AUTHENTICATED = new Refusal('NOAUTH Authentication required.', 'unauthenticated');
+const NOT_AUTHENTICATED = new Refusal('NOAUTH Authentication required.', 'unauthenticated');
 const NO_CHANNELS: readonly string[] = [];
 
 /** The reason why a user may not run a command, for the reply and for ACL LOG. */

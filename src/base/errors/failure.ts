@@ -30,3 +30,9 @@ export function failureOf(error: unknown, subject?: string): KvorumError {
   const detail = `${file === undefined ? '' : `${file}: `}${reason} (${code} in ${syscall})`;
   return new KvorumError(PATH_CODES.has(code) ? 'file_unusable' : 'system_failed', detail, options);
 }
+
+/** For `catch`: turns the error of a missing file into null. */
+export function nullWhenMissing(error: unknown): null {
+  if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
+  throw error;
+}

@@ -70,7 +70,7 @@ export function formatSummary(row: BenchRow): string {
   return `${parts.join('\n')}\n`;
 }
 
-export function formatSettings(settings: WorkloadSettings): string {
+function formatSettings(settings: WorkloadSettings): string {
   const { clients, distribution, driver, keys, pipeline, rate, threads, valueBytes, warmUpSeconds } = settings;
   const { max, min } = valueBytes;
   const loop = rate === null ? 'closed loop' : `open loop at ${rate}/s`;

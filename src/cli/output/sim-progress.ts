@@ -35,7 +35,7 @@ export class ProgressLine {
   }
 }
 
-export function formatProgress({ statistics, violations, wallMs }: SweepProgress): string {
+function formatProgress({ statistics, violations, wallMs }: SweepProgress): string {
   const { elections, runs, virtualMs } = statistics;
   const perSecond = wallMs > 0 ? (runs / wallMs) * 1000 : 0;
   const ratio = wallMs > 0 ? virtualMs / wallMs : 0;

@@ -53,7 +53,7 @@ function receiveBatch(state: LeaderlessState, peer: Peer, batch: OriginBatch): v
 }
 
 /** Accepts every buffered batch that is ready, starting with origin `first` and continuing with those it unblocks. */
-export function acceptReady(state: LeaderlessState, first: TrackedOrigin): void {
+function acceptReady(state: LeaderlessState, first: TrackedOrigin): void {
   const queue = new Set([first]);
   for (const here of queue) {
     queue.delete(here);

@@ -189,5 +189,3 @@ export type LeaderlessMessage =
   | VersionAnswer
   | ScrubLeaves
   | ScrubItems;
-
-export type LeaderlessMessageType = LeaderlessMessage['type'];

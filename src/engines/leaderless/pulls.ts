@@ -18,7 +18,7 @@ function pushGraceTicks(state: LeaderlessState): number {
 }
 
 /** Timeout of a pull request, in ticks. */
-export function pullTicks(state: LeaderlessState): number {
+function pullTicks(state: LeaderlessState): number {
   return Math.max(3, state.options.gossipTicks);
 }
 

@@ -148,7 +148,7 @@ export function emptyOutbox(): Outbox {
   return { messages: [], deliver: [], written: [], waitOutcomes: [], mismatch: null, changed: false };
 }
 
-function noCounters(): Mutable<LeaderlessCounters> {
+export function noCounters(): Mutable<LeaderlessCounters> {
   return {
     rounds: 0,
     deltasSent: 0,

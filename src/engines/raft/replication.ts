@@ -158,7 +158,7 @@ function startSnapshot(state: RaftState, progress: Progress): false {
   return false;
 }
 
-export function toPeer(state: RaftState, progress: Progress): Pick<AppendResponse, 'from' | 'to' | 'term'> {
+function toPeer(state: RaftState, progress: Progress): Pick<AppendResponse, 'from' | 'to' | 'term'> {
   return { from: state.self, to: progress.peer, term: state.term };
 }
 

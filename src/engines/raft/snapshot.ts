@@ -11,9 +11,6 @@ import type { SnapshotChunk } from './messages.js';
 import { becomeFollower } from './role.js';
 import type { RaftState } from './state.js';
 
-/** Election timeouts after which a snapshot installation without a report from the driver is abandoned. */
-const INSTALL_AGE_TIMEOUTS_MAX = 20;
-
 /**
  * Passes a snapshot chunk to the driver, in order of arrival. From the last chunk until the driver reports, the log is
  * frozen: no appends, commits or campaigns (rule E6).
@@ -68,12 +65,6 @@ function restartLog(state: RaftState, { index, starts, term }: SnapshotEnd, memb
 
 export function onSnapshotAborted(state: RaftState): void {
   state.installing = null;
-}
-
-export function tickInstalling(state: RaftState): void {
-  const { installing, options } = state;
-  if (installing === null) return;
-  if (state.tick - installing.sinceTick >= INSTALL_AGE_TIMEOUTS_MAX * options.electionTicks[1]) state.installing = null;
 }
 
 /** Leader: returns to probing after a snapshot stream ended; the peer's next response shows the result (rule S1). */

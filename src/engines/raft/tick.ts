@@ -1,3 +1,4 @@
+import { tickInstalling } from '../log/installing.js';
 import { completeChange } from './change.js';
 import { appendsReplaceHeartbeat, isRoundOverdue, tickDeferral } from './deferred-replication.js';
 import { mayCampaign, preCampaign } from './election.js';
@@ -6,7 +7,6 @@ import { delaysCampaign } from './lease-promise.js';
 import { isJoint, majorityHolds } from './quorum.js';
 import { startRound, tickReads } from './read-index.js';
 import { becomeFollower, dropRemovedPeers, setLeader } from './role.js';
-import { tickInstalling } from './snapshot.js';
 import { diskStalled, effectiveElectionTimeout } from '../log/election-timeout.js';
 import { membershipOf, recentlyActive, type RaftState } from './state.js';
 import { tickTransfer } from './transfer.js';

@@ -255,7 +255,7 @@ export function onFetchResponse(state: SemisyncState, message: FetchResponse): v
 }
 
 /** Becomes leader if the donor's log is fully adopted, and otherwise fetches more. */
-export function continueFetch(state: SemisyncState): void {
+function continueFetch(state: SemisyncState): void {
   const { candidacy } = state;
   if (candidacy === null || candidacy.donor === null) return;
   const { index, term } = lastPosition(state);
@@ -273,7 +273,7 @@ export function onFetchedSnapshot(state: SemisyncState): void {
 }
 
 /** Abandons the candidacy and returns to the follower role. */
-export function abandonCandidacy(state: SemisyncState, refused: NonNullable<PromotionOutcome['refused']>): void {
+function abandonCandidacy(state: SemisyncState, refused: NonNullable<PromotionOutcome['refused']>): void {
   concludeCandidacy(state, refused);
   state.role = 'follower';
   state.outbox.changed = true;

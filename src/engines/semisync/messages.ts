@@ -205,5 +205,3 @@ export type SemisyncMessage =
   | Fenced
   | SnapshotChunk
   | SnapshotChunkResponse;
-
-export type SemisyncMessageType = SemisyncMessage['type'];

@@ -9,9 +9,6 @@ import type { PlacedQuorum, SnapshotChunk } from './messages.js';
 import { becomeFollower } from './role.js';
 import type { SemisyncState } from './state.js';
 
-/** Election timeouts after which a snapshot installation without a report from the driver is abandoned. */
-const INSTALL_AGE_TIMEOUTS_MAX = 20;
-
 /**
  * Passes a snapshot chunk from the leader, or from a candidate's donor, to the driver in order of arrival. From the
  * last chunk until the driver reports, the log is frozen.
@@ -101,12 +98,6 @@ export function onSnapshotInstalled(state: SemisyncState, snapshot: InstalledSna
 
 export function onSnapshotAborted(state: SemisyncState): void {
   state.installing = null;
-}
-
-export function tickInstalling(state: SemisyncState): void {
-  const { installing, options } = state;
-  if (installing === null) return;
-  if (state.tick - installing.sinceTick >= INSTALL_AGE_TIMEOUTS_MAX * options.electionTicks[1]) state.installing = null;
 }
 
 /** Returns to probing after a snapshot stream ended; the peer's next response shows the result. */

@@ -1,11 +1,11 @@
 import { diskStalled, effectiveElectionTimeout } from '../log/election-timeout.js';
+import { tickInstalling } from '../log/installing.js';
 import { mayCampaign, startCandidacy, tickCandidacy } from './candidacy.js';
 import { tickLearner } from './change.js';
 import { followerCount, followersIn } from './active-members.js';
 import { campaignsAutomatically } from './promise.js';
 import { startRound, tickReads } from './reads.js';
 import { becomeFollower, setLeader } from './role.js';
-import { tickInstalling } from './snapshot.js';
 import type { SemisyncState } from './state.js';
 
 /** Election timeouts with too few active followers after which a leader steps down. */

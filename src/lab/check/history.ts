@@ -205,7 +205,7 @@ interface Overlap {
  * Finds two overlapping operations of one client, or returns null. A client may continue after a timeout: the
  * unanswered operation stays open until the end of the history, not just until the client's next call.
  */
-export function findOverlap(operations: readonly Operation[]): Overlap | null {
+function findOverlap(operations: readonly Operation[]): Overlap | null {
   const busy = new Map<string | number, Operation>();
   for (const after of inOrderOfCall(operations)) {
     const before = busy.get(after.client);

@@ -32,7 +32,7 @@ interface TopologyFile {
 }
 
 /** Relocates a topology to other ports and another data directory. `delays: false` drops its injected delays. */
-export function movedTopology(
+function movedTopology(
   yaml: string,
   directory: string,
   ports: readonly number[],

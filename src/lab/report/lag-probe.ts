@@ -1,5 +1,5 @@
 import { systemClock } from '../../base/clock.js';
-import { systemScheduler } from '../../base/scheduler.js';
+import { sleep } from '../../base/timers.js';
 import { connect, type KvorumClient } from '../../client/client.js';
 
 const MARKER_KEY = 'report:marker';
@@ -36,7 +36,7 @@ export class LagProbe implements Disposable {
     const samples: number[] = [];
     do {
       samples.push(await this.#sample());
-      await pause(SAMPLE_PAUSE_MS);
+      await sleep(SAMPLE_PAUSE_MS);
     } while (!ended.signal.aborted);
     await this.#sample();
     return samples;
@@ -50,7 +50,7 @@ export class LagProbe implements Disposable {
     const signal = AbortSignal.timeout(LAG_MAX_MS);
     await Promise.all(
       this.#readers.map(async (reader) => {
-        while ((await reader.get(MARKER_KEY, { consistency: 'one', signal }))?.value !== marker) await pause(POLL_MS);
+        while ((await reader.get(MARKER_KEY, { consistency: 'one', signal }))?.value !== marker) await sleep(POLL_MS);
       }),
     );
     return systemClock.monotonicMs() - startMs;
@@ -59,8 +59,4 @@ export class LagProbe implements Disposable {
   [Symbol.dispose](): void {
     for (const client of [this.#writer, ...this.#readers]) client.close();
   }
-}
-
-function pause(milliseconds: number): Promise<void> {
-  return new Promise((resolve) => void systemScheduler.after(milliseconds, resolve));
 }

@@ -1,9 +1,9 @@
 import { assertDefined } from '../../base/assert.js';
 import { systemClock } from '../../base/clock.js';
 import { KvorumError } from '../../base/errors/error.js';
+import { sleep } from '../../base/timers.js';
 import type { TlsOptions } from '../../client/client.js';
 import { formatAddress } from '../../config/address.js';
-import { systemScheduler } from '../../base/scheduler.js';
 import { describeMachine } from '../workload/machine.js';
 import type { WorkloadResult } from '../workload/merge.js';
 import type { Cost } from '../workload/meter.js';
@@ -195,7 +195,7 @@ export class QuorumSweep {
     const { concurrentWrites, rounds, spacingMs } = settings;
     const results: WorkloadResult[] = [];
     for (let round = 0; round <= rounds; round++) {
-      await pause(spacingMs);
+      await sleep(spacingMs);
       const changes = { clients: concurrentWrites, operations: concurrentWrites, seed: round + 1 };
       // Unmetered, because the meter's own connections would delay so short a burst.
       const result = await this.#generator.run(this.#settings(changes), this.#target.endpoints, { signal });
@@ -247,7 +247,7 @@ export class QuorumSweep {
       const parity = parityOf(await this.#admin.replicaStatus());
       if (parity.inSync || systemClock.monotonicMs() > endMs) return parity;
       this.#request.signal.throwIfAborted();
-      await pause(PARITY_POLL_MS);
+      await sleep(PARITY_POLL_MS);
     }
   }
 
@@ -310,8 +310,4 @@ function described({ count, failed, invalid, meanMs, p50Ms, p99Ms, unknown }: Fi
   const errors = failed + unknown > 0 ? `  ${failed} failed, ${unknown} unknown` : '';
   const mark = invalid.length > 0 ? '  NOT VALID' : '';
   return `${String(count).padStart(5)} writes  mean ${ms(meanMs)}  p50 ${ms(p50Ms)}  p99 ${ms(p99Ms)}${errors}${mark}`;
-}
-
-function pause(milliseconds: number): Promise<void> {
-  return new Promise((resolve) => void systemScheduler.after(milliseconds, resolve));
 }

@@ -51,8 +51,8 @@ export interface ReportRequest {
 }
 
 export const SUMMARY_FILE = 'perf_summary.json';
-export const QUORUM_FILE = 'quorum_vs_latency.png';
-export const ENGINES_FILE = 'engines.png';
+const QUORUM_FILE = 'quorum_vs_latency.png';
+const ENGINES_FILE = 'engines.png';
 const REPLICAS_FILE = 'replicas.png';
 const VALUE_SIZES_FILE = 'value_sizes.png';
 

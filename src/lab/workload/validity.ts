@@ -8,7 +8,7 @@ export interface Invalidity {
 }
 
 /** Thresholds beyond which a run measures the load generator instead of the store. */
-export const VALIDITY = {
+const VALIDITY = {
   /** Limit on a thread's event loop utilisation. */
   busyMax: 0.95,
   /** Minimum run length for judging utilisation. Shorter runs are dominated by JIT compilation. */

@@ -3,6 +3,7 @@ import { assert, assertDefined } from '../../base/assert.js';
 import { totalRevision } from '../../base/revision-floor.js';
 import { parseGroupId, type LogIndex, type OriginId, type ReplicaId, type Term } from '../../base/brand.js';
 import type { EngineStatus } from '../../engines/engine.js';
+import { noCounters } from '../../engines/leaderless/state.js';
 import { votersOnly, type MembershipPair, type PlacedMembership } from '../../engines/raft/membership.js';
 import type {
   GroupAdmin,
@@ -180,20 +181,6 @@ function nonMemberStatus(
     stable: 0,
     stableBlockedBy: [],
     members: [],
-    counters: {
-      rounds: 0,
-      deltasSent: 0,
-      batchesSent: 0,
-      bytesSent: 0,
-      duplicates: 0,
-      gaps: 0,
-      overflows: 0,
-      rejectedCounters: 0,
-      rejectedBatches: 0,
-      fullSyncsStarted: 0,
-      fullSyncsDone: 0,
-      renewals: 0,
-      mismatches: 0,
-    },
+    counters: noCounters(),
   };
 }

@@ -15,7 +15,7 @@ import type { Job, JobResult } from './jobs.js';
  */
 const THREAD_IDLE_MS = 10 * 60_000;
 /** The time after which a thread that is not ready counts as failed. A start takes some 50 ms. */
-export const THREAD_START_MS_MAX = 60_000;
+const THREAD_START_MS_MAX = 60_000;
 /** The job thread's garbage is short-lived and small, so a larger young generation would only take memory. */
 const THREAD_YOUNG_MB = 6;
 

@@ -13,7 +13,7 @@ export const COMPRESSED_FORMAT_VERSION = RELEASE_0_2.formats.log;
 
 export const RECORD_HEADER_BYTES = 32;
 /** The record magic "KVR1", read as a little-endian integer. */
-export const RECORD_MAGIC = 0x3152564b;
+const RECORD_MAGIC = 0x3152564b;
 export const RECORD_MAGIC_BYTES = Buffer.from('KVR1', 'latin1');
 /** Length of the header prefix that both CRCs cover. */
 const CHECKED_HEADER_BYTES = 24;

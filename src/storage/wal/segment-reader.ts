@@ -99,7 +99,7 @@ export function findProofOfDurability(segment: Segment, from: number, seq: numbe
 }
 
 /** True if only preallocated zeros, or nothing, follow offset `from`. */
-export function isPadding(bytes: Buffer, from: number): boolean {
+function isPadding(bytes: Buffer, from: number): boolean {
   if (from >= bytes.length) return true;
   if (bytes[from] !== 0) return false;
   return from + 1 === bytes.length || bytes.subarray(from + 1).equals(bytes.subarray(from, bytes.length - 1));

@@ -4,7 +4,7 @@ import { authorization, backOff, readEvents, type Problem, type ServerEvent } fr
 import { Store } from './store.js';
 
 /** The time span of the charts. */
-export const HISTORY_MS = 300_000;
+const HISTORY_MS = 300_000;
 /** A hidden tab closes its stream after this long, since browsers allow six connections per host for all tabs. */
 const HIDDEN_MS_MAX = 20_000;
 /** Views further apart than this are not joined by a line in the charts. */

@@ -56,7 +56,7 @@ export function leaderlessViews(router: Router): readonly LeaderlessView[] {
   return router.keyspaces.flatMap((keyspace) => leaderlessView(keyspace) ?? []);
 }
 
-export function vectorDocument(vector: Vector): Record<string, number> {
+function vectorDocument(vector: Vector): Record<string, number> {
   return Object.fromEntries(vector);
 }
 

@@ -76,7 +76,7 @@ function availableLevels(router: Router, keyspace: Keyspace): AvailableLevels {
   };
 }
 
-export function regionIn({ replicas }: Router, id: ReplicaId): string | null {
+function regionIn({ replicas }: Router, id: ReplicaId): string | null {
   return replicas.find((replica) => replica.id === id)?.region ?? null;
 }
 

@@ -99,7 +99,7 @@ export function shortageOf(router: Router, keyspace: Keyspace): QuorumShortage |
   return null;
 }
 
-export function followerLag({ durableIndex }: FollowerStatus, { lastIndex }: SemisyncStatus): number {
+function followerLag({ durableIndex }: FollowerStatus, { lastIndex }: SemisyncStatus): number {
   return Math.max(0, lastIndex - durableIndex);
 }
 

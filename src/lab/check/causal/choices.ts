@@ -66,7 +66,7 @@ function refusalOf(records: Records, order: CausalOrder, candidate: number, read
 }
 
 /** A write of the key that happened before the read, or NONE. */
-export function firstBefore({ at, keyOf, writers }: Records, order: CausalOrder, read: number): number {
+function firstBefore({ at, keyOf, writers }: Records, order: CausalOrder, read: number): number {
   for (const each of writers[keyOf[read] as number] ?? []) {
     const last = lastBelow(each, order.past(read, each.chain), at);
     if (last !== NONE) return last;

@@ -5,8 +5,8 @@ import { completionOf, type Operation, type OperationKind, type Value, type Vers
 
 /** Sentinel values of `Records.source`. */
 export const INITIAL = -1;
-export const AMBIGUOUS = -2;
-export const NO_READ = -3;
+const AMBIGUOUS = -2;
+const NO_READ = -3;
 /** Sentinel for a missing node or chain. */
 export const NONE = -1;
 

@@ -60,7 +60,7 @@ export const PLACED_FAULTS: readonly FaultClass[] = ['region', 'repair'];
 
 export type FaultClass = (typeof FAULT_CLASSES)[number];
 
-export function isFaultClass(text: string): text is FaultClass {
+function isFaultClass(text: string): text is FaultClass {
   return (FAULT_CLASSES as readonly string[]).includes(text);
 }
 

@@ -4,7 +4,7 @@ import { KvorumError } from '../../../base/errors/error.js';
 import type { WriteRefusal } from '../../../engines/semisync/events.js';
 
 /** The error for a write that was not appended because too few followers are available (rule Q1). */
-export function notEnoughReplicas(available: number, required: number): KvorumError {
+function notEnoughReplicas(available: number, required: number): KvorumError {
   return new KvorumError('not_enough_replicas', `${available} of ${required} required followers are available`, {
     extra: { available, required },
   });

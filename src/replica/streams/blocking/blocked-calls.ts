@@ -11,9 +11,9 @@ export { TIMED_OUT, type BlockedCall, type BlockingRequest, type Outcome } from 
 
 const MIB = 1024 * 1024;
 /** The memory that one call may hold while it waits: about a thousand short keys. */
-export const CALL_BYTES_MAX = MIB;
+const CALL_BYTES_MAX = MIB;
 /** The memory that all calls of a replica may hold: 10,000 connections with a dozen keys each. */
-export const CALLS_BYTES_MAX = 128 * MIB;
+const CALLS_BYTES_MAX = 128 * MIB;
 /** The estimated heap bytes of an awaited key besides its names: its source, its queue and its listener. */
 const SOURCE_BYTES = 800;
 /** The estimated heap bytes of an argument besides its contents. */

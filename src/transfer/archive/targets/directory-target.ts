@@ -3,7 +3,7 @@ import { mkdir, open, opendir, readdir, readFile, rename, stat, unlink } from 'n
 import { dirname, join, resolve } from 'node:path';
 import { systemClock } from '../../../base/clock.js';
 import { KvorumError } from '../../../base/errors/error.js';
-import { failureOf } from '../../../base/errors/failure.js';
+import { failureOf, nullWhenMissing } from '../../../base/errors/failure.js';
 import type { ArchiveTarget, StoredObject } from '../target.js';
 import { checkedFolder, checkedName, isNamePart } from './object-names.js';
 
@@ -113,11 +113,6 @@ async function removeStaleFiles(folder: string): Promise<void> {
     // A file that cannot be removed only takes room, which is no reason to stop archiving.
     if (stats !== null && systemClock.wallMs() - stats.mtimeMs > STALE_MS) await unlink(path).catch(() => undefined);
   }
-}
-
-function nullWhenMissing(error: unknown): null {
-  if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
-  throw error;
 }
 
 function failure(path: string, action: string, cause: unknown): KvorumError {

@@ -6,6 +6,7 @@ import { pipeline, type Writable } from 'node:stream';
 import { finished } from 'node:stream/promises';
 import { constants, createGzip } from 'node:zlib';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
+import { nullWhenMissing } from '../../../base/errors/failure.js';
 import { fileError } from './file-error.js';
 import { isSameFile } from './input-file.js';
 import { temporary } from './temporary.js';
@@ -133,11 +134,6 @@ async function resolveLinks(path: string): Promise<string> {
   const directory = await realpath(dirname(path));
   const link = await readlink(path).catch(() => null);
   return link === null ? join(directory, basename(path)) : await resolveLinks(resolve(directory, link));
-}
-
-function nullWhenMissing(error: unknown): null {
-  if ((error as NodeJS.ErrnoException).code === 'ENOENT') return null;
-  throw error;
 }
 
 function unwritable(path: string, cause: unknown): KvorumError {

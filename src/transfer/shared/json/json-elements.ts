@@ -1,6 +1,7 @@
 /** The elements of a collection in JSON lines (docs/export.md). */
 import { Buffer, isUtf8 } from 'node:buffer';
 import { decodeBase64 } from '../../../api/http/format/bytes.js';
+import { isJsonObject } from '../../../api/http/format/json.js';
 import { unreachable } from '../../../base/assert.js';
 import { nameOf } from '../../../client/bytes.js';
 import type { Element } from '../../../kv/collections/chunk.js';
@@ -8,10 +9,6 @@ import { UINT64_MAX, uint64, type StreamId, type Uint64 } from '../../../kv/coll
 import type { CollectionType } from '../../../kv/types.js';
 
 type Fields = Readonly<Record<string, unknown>>;
-
-export function isObject(value: unknown): value is Fields {
-  return typeof value === 'object' && value !== null && !Array.isArray(value);
-}
 
 /** The scores that JSON has no number for. */
 const NAMED_SCORES: ReadonlyMap<unknown, number> = new Map([
@@ -112,7 +109,7 @@ export class ElementParser {
 
   parse(json: unknown): Element {
     if (this.#type === 'stream')
-      return this.#ofStream(isObject(json) ? json : this.#wrong(json, 'an object with "kind"'));
+      return this.#ofStream(isJsonObject(json) ? json : this.#wrong(json, 'an object with "kind"'));
     if (this.#type === 'list' || this.#type === 'set') return { kind: 'value', value: this.#bytes(json) };
     if (this.#type === 'hash') return this.#field(json);
     const [first, second] =
@@ -168,7 +165,7 @@ export class ElementParser {
     if (typeof json === 'string') {
       return /\p{Surrogate}/u.test(json) ? this.#fail('has half of a surrogate pair in "elements"') : Buffer.from(json);
     }
-    const base64 = isObject(json) && Object.keys(json).length === 1 ? json['base64'] : null;
+    const base64 = isJsonObject(json) && Object.keys(json).length === 1 ? json['base64'] : null;
     return (typeof base64 === 'string' ? decodeBase64(base64) : null) ?? this.#wrong(json, 'a string or {"base64": …}');
   }
 

@@ -1,5 +1,6 @@
 import { Buffer } from 'node:buffer';
 import { bytesDocument, decodeBase64 } from '../../../api/http/format/bytes.js';
+import { isJsonObject } from '../../../api/http/format/json.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { TextLine } from '../../../base/text-lines.js';
 import { nameOf } from '../../../client/bytes.js';
@@ -8,7 +9,7 @@ import { COLLECTION_TYPES, type CollectionType, type KeyString } from '../../../
 import { ChunkCutter } from '../../backup/format/chunks.js';
 import type { BackupItem, BackupValue } from '../../backup/format/items.js';
 import { shownKey } from '../key-limits.js';
-import { elementJson, ElementParser, isObject } from './json-elements.js';
+import { elementJson, ElementParser } from './json-elements.js';
 
 /** One line of an export: a key with its values, or with some of its elements. */
 export interface ExportedItem {
@@ -87,7 +88,7 @@ export function readLine({ number, text }: TextLine, file: string): ExportedItem
       key: key.toString('latin1'),
       revision: 0,
       values: values.map((value: unknown): BackupValue => {
-        const source = bytesOf(isObject(value) ? value : fail('has siblings that are no objects'), 'value', fail);
+        const source = bytesOf(isJsonObject(value) ? value : fail('has siblings that are no objects'), 'value', fail);
         return { source, start: 0, end: source.length, expiresAtMs };
       }),
     },
@@ -173,7 +174,7 @@ function parsed(text: string, fail: (why: string) => never): Fields {
     if (/\}\s*,\s*$/.test(text)) fail('ends with a comma: each line is an object of its own');
     fail(`is not JSON: ${error instanceof Error ? error.message : String(error)}`);
   }
-  if (isObject(value)) return value;
+  if (isJsonObject(value)) return value;
   return fail(`is ${nameOf(value)}, and not an object with "key" and "value"`);
 }
 

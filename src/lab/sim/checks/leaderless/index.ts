@@ -2,6 +2,7 @@ import { InvariantViolation } from '../../../../base/assert.js';
 import type { ReplicaId } from '../../../../base/brand.js';
 import { Violation, type Observer, type SimProcess } from '../../world/types.js';
 import { MergeStateChecks } from '../merging/states.js';
+import { checkFailure } from '../raft/engines.js';
 import { ConvergenceChecks } from './convergence.js';
 import { DeliveryChecks } from './delivery.js';
 import { ClaimChecks } from './disks.js';
@@ -72,9 +73,4 @@ class MemberChecks implements Observer {
   onCrashed(process: SimProcess): void {
     checkFailure(process);
   }
-}
-
-function checkFailure({ id, failure }: SimProcess): void {
-  if (failure?.code !== 'internal') return;
-  throw new Violation('no-assertion-fails', `${id} stopped: ${failure.detail}`);
 }
