@@ -70,7 +70,7 @@ export const START_ERRORS = {
     resp: 'ERR',
     exit: 3,
     retry: 'never',
-    help: 'The data directory is unchanged. Stop the whole cluster and start it with this version, or first upgrade it to the release that the detail names, one replica at a time.',
+    help: 'The former release still opens the data directory. Upgrade as the detail says (docs/upgrading.md).',
   },
   address_in_use: {
     title: 'The address is in use',

@@ -182,7 +182,7 @@ export class Bootstrap {
 
   /**
    * Whether messages from this peer are processed. An initial replica with an unknown data directory must first report
-   * `formed`. `folder` is null for older versions and replicas without storage, which cannot report it.
+   * `formed`. `folder` is null for replicas without storage, which cannot report it.
    */
   accepts(peer: ReplicaId, folder: string | null): boolean {
     return folder === null || this.prepared.find(({ id }) => id === peer)?.folder !== null;

@@ -29,8 +29,7 @@ const FAILOVER_MS = 12_000;
 /** The same for a request without a timeout, whose client waits for 10 s by default. */
 const DETACHED_FAILOVER_MS = 8000;
 /**
- * The grace of a removal that names no timeout: a notice of 3.8 s, and the dismissal. The manual's proxy needs up to 3 s. A
- * client of 0.6 does not send the timeout of `connect`, and is answered within 5 s.
+ * The grace of a removal that names no timeout: a notice of 3.8 s, and the dismissal. The manual's proxy needs up to 3 s.
  */
 const UNSTATED_GRACE_MS = 4300;
 /** The timeout of such a removal while it is blocked or finds no leader, below the client's default. */

@@ -93,7 +93,7 @@ export class PubSub {
 
   /** Publishes to the subscribers on all replicas; returns their number as far as known here. */
   publish(message: PublishedBody): number {
-    // A script of feature level 0, or one that an older leader has run, is not refused such a message.
+    // A logged script of feature level 0 is not refused such a message.
     if (imitatesSentinel(message)) return 0;
     this.backlog.sendOwed();
     const { count, here, replicas } = this.subscriptions.recipients(message.kind, message.channel);
@@ -121,7 +121,7 @@ export class PubSub {
     this.onProgress?.();
   }
 
-  /** Delivers a message that a peer has sent. An older peer passes on Sentinel's events too. */
+  /** Delivers a message that a peer has sent. Sentinel's events arise only at this replica. */
   receive(message: PublishedBody, position?: MessagePosition): void {
     if (imitatesSentinel(message)) return;
     if (position === undefined) this.deliver(message);

@@ -181,7 +181,7 @@ export class Subscriptions<Subscriber> {
     const entry = this.#entries[kind].get(channel);
     if (entry !== undefined) add(entry, null);
     if (kind === 'channel') {
-      // PUBLISH refuses a channel that is too long to match, but a script or an older peer may still send one.
+      // PUBLISH refuses a channel that is too long to match, but a script may still send one.
       const isTooLong = this.matchSteps(channel.length) > MATCH_STEPS_MAX;
       for (const [name, found] of this.#entries.pattern) {
         const { pattern } = found;
