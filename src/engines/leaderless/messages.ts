@@ -67,7 +67,7 @@ export interface GossipDigest extends Base {
    * heard from.
    */
   readonly pending: readonly OriginId[];
-  /** The hash of the sender's membership; absent before peer protocol 12. */
+  /** The hash of the sender's membership. */
   readonly membersHash?: number;
   /** Range hash of the sender's state at exactly `vector` (rule G7); null if it is not available now. */
   readonly root: { readonly hash: string; readonly collectedTo: number } | null;

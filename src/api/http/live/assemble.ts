@@ -31,8 +31,8 @@ interface Known {
   readonly replicas: ReadonlyMap<string, ReplicaView>;
   /** The members' samples by keyspace, partition count and partition. */
   readonly groups: ReadonlyMap<string, Members>;
-  /** The replicas whose samples list their members, unlike those of older releases. */
-  readonly detailed: ReadonlySet<string>;
+  /** The replicas that have answered with a sample. */
+  readonly sampled: ReadonlySet<string>;
   /** The replicas that have lost their data directory, and have not regained all groups. */
   readonly refilling: ReadonlySet<string>;
 }
@@ -43,7 +43,7 @@ export function assembleView(router: Router, observed: Observed): ClusterView {
   const known = {
     replicas: new Map(replicas.map((replica) => [replica.id, replica])),
     groups: membersByGroup(samples),
-    detailed: new Set(samples.flatMap(({ id, members }) => (members === undefined ? [] : id))),
+    sampled: new Set(samples.map(({ id }) => id)),
     refilling: new Set(
       samples.flatMap(({ id, not_ready: failed = [] }) => (failed.some(({ name }) => name === 'repair') ? id : [])),
     ),
@@ -108,7 +108,7 @@ function stateOf(
 
 function membersByGroup(samples: readonly Sample[]): Known['groups'] {
   const groups = new Map<string, Map<string, MemberSample>>();
-  for (const { id, members = [] } of samples) {
+  for (const { id, members } of samples) {
     for (const member of members) {
       const name = groupName(member.keyspace, member.partitions, member.partition);
       groups.set(name, (groups.get(name) ?? new Map<string, MemberSample>()).set(id, member));
@@ -199,13 +199,13 @@ function unsoundStateOf(
 
 /**
  * Picks the leader of the highest term that is not known to be wrong: followers keep naming a leader that has died or
- * stepped down, and a deposed leader names itself. A leader without a detailed sample is taken on its followers' word.
+ * stepped down, and a deposed leader names itself. A leader without a sample is taken on its followers' word.
  */
-function leaderOf(group: Keyspace, members: Members, { detailed, replicas }: Known): string | null {
+function leaderOf(group: Keyspace, members: Members, { replicas, sampled }: Known): string | null {
   const byTerm = [...members.values()].toSorted((one, other) => (other.term ?? 0) - (one.term ?? 0));
   const named = [...byTerm.map(({ leader }) => leader), group.leader()?.id ?? null];
   const leads = (id: string): boolean =>
-    detailed.has(id) ? members.get(id)?.leader === id : replicas.get(id)?.state !== 'down';
+    sampled.has(id) ? members.get(id)?.leader === id : replicas.get(id)?.state !== 'down';
   return named.find((id) => id !== null && leads(id)) ?? null;
 }
 

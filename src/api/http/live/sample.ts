@@ -10,7 +10,7 @@ import { statusDocument } from '../views/status.js';
 
 /**
  * One replica's contribution to the cluster view: GET /admin/sample. It extends the part of GET /status that `doctor`
- * reads, so that the status of an older replica is a sample without the optional fields.
+ * reads.
  */
 export interface Sample extends ExaminedStatus {
   readonly id: string;
@@ -18,9 +18,9 @@ export interface Sample extends ExaminedStatus {
   readonly uptime_ms: number;
   readonly ready: boolean;
   readonly draining: boolean;
-  readonly members?: readonly MemberSample[];
-  readonly requests?: RequestCounts;
-  readonly journal?: string;
+  readonly members: readonly MemberSample[];
+  readonly requests: RequestCounts;
+  readonly journal: string;
   /** The replica's events; absent if the caller has those of this `journal` tag. */
   readonly events?: readonly EventView[];
 }

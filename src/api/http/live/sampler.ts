@@ -84,7 +84,9 @@ export class Sampler {
 function parseSample(body: Uint8Array, cluster: string, id: string): Sample | null {
   try {
     const sample = JSON.parse(new TextDecoder().decode(body)) as Sample;
-    const hasLists = [sample.links, sample.replicas, sample.keyspaces].every((list) => Array.isArray(list));
+    const hasLists = [sample.links, sample.replicas, sample.keyspaces, sample.members].every((list) =>
+      Array.isArray(list),
+    );
     return sample.id === id && sample.cluster === cluster && hasLists ? sample : null;
   } catch {
     return null;
@@ -93,9 +95,9 @@ function parseSample(body: Uint8Array, cluster: string, id: string): Sample | nu
 
 /** Converts the counts of two samples to rates. Null across a restart. */
 export function ratesBetween(before: Sample | null, after: Sample): RequestCounts | null {
-  const [from, to] = [before?.requests, after.requests];
-  const seconds = (after.uptime_ms - (before?.uptime_ms ?? 0)) / 1000;
-  if (from === undefined || to === undefined || seconds <= 0) return null;
+  if (before === null || after.uptime_ms <= before.uptime_ms) return null;
+  const [from, to] = [before.requests, after.requests];
+  const seconds = (after.uptime_ms - before.uptime_ms) / 1000;
   const rate = (first: number, last: number): number => Math.max(0, last - first) / seconds;
   return {
     reads: rate(from.reads, to.reads),

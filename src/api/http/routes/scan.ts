@@ -147,8 +147,7 @@ export const SCAN_ROUTES: readonly RouteSpec[] = PATHS.map(({ handle, id, path }
     summary: 'List keys in byte order',
     description:
       'Each page is one consistent state. Old states are not kept: when first_revision differs from revision, ' +
-      'something changed since the first page. While many keys expire a page may be short or empty: only complete ends a listing. ' +
-      'Replicas before 0.3 ignore reverse and keys_only at /kv, and have no /range.',
+      'something changed since the first page. While many keys expire a page may be short or empty: only complete ends a listing.',
     perKeyspace: true,
     fields: FIELDS,
     response: part.readResponses([], {

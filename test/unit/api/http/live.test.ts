@@ -188,13 +188,12 @@ t.test('the answer of another server is no sample, and the events of the replica
 
 interface Answering {
   readonly cut?: readonly string[];
-  /** The replica's member of `default`; absent for an older release. */
-  readonly member?: Partial<MemberSample>;
+  /** The replica's member of `default`. */
+  readonly member: Partial<MemberSample>;
 }
 
 /** Assembles the view of n1, n2 and n3, of which those with null do not answer. */
 function viewOf(...replicas: readonly (Answering | null)[]): ClusterView {
-  const { members: _members, ...status } = own;
   const observed = router.replicas.map((info, at) => {
     const given = replicas[at] ?? null;
     const others = router.replicas.filter(({ id }) => id !== info.id);
@@ -212,10 +211,10 @@ function viewOf(...replicas: readonly (Answering | null)[]): ClusterView {
       given === null
         ? 'refused'
         : {
-            ...status,
+            ...own,
             id: info.id,
             links: others.map(({ id }) => ({ peer: id, connected: given.cut?.includes(id) !== true })),
-            ...(given.member !== undefined && { members: [{ ...member, ...given.member }] }),
+            members: [{ ...member, ...given.member }],
           };
     return [
       info,
@@ -252,9 +251,9 @@ t.test('the view tells dead replicas from broken links, and believes the right l
   );
   t.equal(summary(viewOf(follows('n2', ['n2']), null, follows('n2'))), 'ready-n2, unreachable-n1, ready, degraded n2');
   t.equal(
-    summary(viewOf(follows('n2'), {}, null)),
-    'ready, ready, unknown, healthy n2',
-    'an older leader; no HTTP API',
+    summary(viewOf(follows('n3'), follows('n3'), null)),
+    'ready, ready, unknown, healthy n3',
+    'a leader without an HTTP API',
   );
   const split = { member: { leader: 'n2', term: 9, partitions: 2 } };
   t.matchStrict(

@@ -22,8 +22,8 @@ import { encodeRequest as encodeWords, RawClient } from '../../../fixtures/resp-
 
 const FOLLOW = "return redis.call('GET', redis.call('GET', KEYS[1]))";
 
-/** n2 holds the only partition; n1 asks it. Each reading of the clock takes `stepMs`. */
-function pair(stepMs = 0) {
+/** n2 holds the only partition; n1 asks it. Each reading of the clock takes `stepMs`. With `runsHere`, n2 gets no call, as in a read of several partitions. */
+function pair({ runsHere = false, stepMs = 0 } = {}) {
   const [asker, holder] = [replicaId('n1'), replicaId('n2')];
   const own = new FakeFeed('feed/0', () => undefined);
   const sentCalls: boolean[] = [];
@@ -56,6 +56,9 @@ function pair(stepMs = 0) {
   const { forwarder } = assertDefined(sides[0], 'n1 forwards');
   const group = groupId('feed', 0);
   const remote = new RemotePartition({ group, name, engine, limits, consistency: 'leader', forwarder });
+  const read = remote.read.bind(remote);
+  if (runsHere)
+    remote.read = (level, waiter, token, { call: _, ...options } = {}) => read(level, waiter, token, options);
   const partitioned = new PartitionedKeyspace({ name: 'feed' }, [remote]);
   const keyspace = new RoutedKeyspace(partitioned, {
     scheduler: systemScheduler,
@@ -107,8 +110,30 @@ t.test('the holder of the partition runs a call, and refuses one that writes', a
   t.strictSame(link.sentCalls, [true, true, true], 'one request for each');
 });
 
+t.test('a call that runs here fetches each key that it misses', async (t) => {
+  const link = pair({ runsHere: true });
+  link.put('{a}1', '{a}2');
+  link.put('{a}2', 'two');
+  link.call('eval_ro', FOLLOW, '1', '{a}1');
+  link.settle(1);
+  t.strictSame(link.sentCalls, [false, false]);
+  link.call('eval_ro', "return redis.call('GET', '{a}absent')", '1', '{a}1');
+  link.settle(2);
+  t.strictSame(link.replies, ['two', null]);
+});
+
+t.test('a script whose keys cannot be fetched fails instead of answering wrongly', async (t) => {
+  const link = pair({ runsHere: true });
+  for (let at = 1; at <= 20; at++) link.put(`{a}${at}`, `{a}${at + 1}`);
+  const chase = "local key = KEYS[1] for i = 1, 20 do key = redis.call('GET', key) end return key";
+  link.call('eval_ro', chase, '1', '{a}1');
+  link.call('eval_ro', "return redis.call('KEYS', '*')", '1', '{a}1');
+  link.settle(2);
+  t.matchStrict(link.replies, [{ error: /non local keys/ }, { error: /non local keys/ }]);
+});
+
 t.test('slow calls are spread over the turns of the holder', async (t) => {
-  const link = pair(30);
+  const link = pair({ stepMs: 30 });
   link.put('{a}1', 'one');
   for (let count = 0; count < 3; count++) link.call('get', '{a}1');
   for (let turns = 1; turns <= 3; turns++) {

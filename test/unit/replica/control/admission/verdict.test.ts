@@ -65,8 +65,8 @@ const TABLE: readonly Row[] = [
   ['a topology that agrees with three of five', 'n5', 'new', empty('elsewhere:1', 'n1', 'n2', 'n3'), null],
   ['an outdated topology', 'n5', 'new', empty('elsewhere:1', 'n1', 'old-n2', 'old-n3'), null],
   ['a directory that was vouched for', 'n5', 'admitted', empty('elsewhere:1'), null],
-  ['a learner of an older release, or one that answers a dial', 'n5', 'new', NONE, null],
-  ['a voter of an older release with another directory', 'n2', 'new', NONE, 'foreign_folder'],
+  ['a learner that answers a dial', 'n5', 'new', NONE, null],
+  ['a voter without a history id, with another directory', 'n2', 'new', NONE, 'foreign_folder'],
 ];
 
 t.test('the verdict of a member', async (t) => {

@@ -129,7 +129,11 @@ t.test('an id without the partition count is refused while it may be of a parent
 
 t.test('a replica that may have missed a split gives no final refusal', async (t) => {
   const ofChild = await new Served(4).firstId({ partition: 3 });
-  for (const request of [{ after: '2,2,2,2' }, { partition: 3, after: ofChild }, { partition: 3 }]) {
+  const behind = new Served(2);
+  const resumed = behind.start({ partition: 3, after: ofChild });
+  behind.expire();
+  t.equal(await resumed, 'dependencies_not_satisfied', 'the id shows that there was a split');
+  for (const request of [{ after: '2,2,2,2' }, { partition: 3 }]) {
     for (const failWith of ['not_member', 'no_leader', null] as const) {
       const served = new Served(2);
       for (const group of served.groups) group.failWith = failWith;
