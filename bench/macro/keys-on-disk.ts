@@ -18,7 +18,7 @@ function groupFolder(directory: string): string {
 }
 
 export function hasCheckpoint(directory: string): boolean {
-  return RunStore.exists(nodeFileSystem, groupFolder(directory));
+  return nodeFileSystem.existsSync(join(groupFolder(directory), 'MANIFEST'));
 }
 
 /**

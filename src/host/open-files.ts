@@ -8,7 +8,7 @@ const PROCESS_FILES = 32;
 const REPLICA_FILES = 32;
 /** File descriptors per keyspace: the tables and the manifest being written, and those of an incoming snapshot. */
 const KEYSPACE_FILES = 6;
-/** File descriptors for the open tables, or the open LMDB file, of each further partition. */
+/** File descriptors for the open tables of each further partition. */
 const PARTITION_FILES = 3;
 /** Share of the open file limit for the partitions beyond the first of each keyspace, which close idle checkpoints. */
 const PARTITIONS_SHARE = 0.25;

@@ -16,8 +16,7 @@ import { reportWaiting } from './waiting.js';
 
 /**
  * Timeout for closing a failed replica, in case the disk hangs; after that the supervisor takes over. A thread must not
- * exit with anything open: a pending LMDB write and Node.js would wait for each other forever, and the parsers of open
- * HTTP connections would abort the process.
+ * exit with anything open: the parsers of open HTTP connections would abort the process.
  */
 const CLOSE_MS_MAX = 12_000;
 /** Delay between the start of a replica and the loading of the Lua runtime. */

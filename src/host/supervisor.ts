@@ -129,7 +129,7 @@ export class SupervisedReplica {
     const module = this.#options.workerModule ?? new URL('./worker.js', import.meta.url);
     const limits = { resourceLimits: threadLimits(this.#heapMiB) };
     const worker = new Worker(module, { workerData: start, name: `kvorum ${this.id}`, stderr: true, ...limits });
-    // Only libraries write to stderr: lmdb-js prints the stack of a failed write, which the replica also reports.
+    // Only libraries write to stderr.
     worker.stderr.setEncoding('utf8').on('data', (text: string) => {
       this.#options.logger.info('library_output', { replica: this.id, detail: text.trimEnd() });
     });
@@ -304,8 +304,8 @@ export class SupervisedReplica {
   }
 
   /**
-   * Gives the thread `closeMs` to close and exit, then terminates it. Terminating at once could deadlock: `terminate`
-   * waits for LMDB writes, which wait for the thread's JavaScript.
+   * Gives the thread `closeMs` to close and exit, then terminates it. Terminating at once could abort
+   * the process, during a native call of lmdb-js or with open HTTP connections.
    */
   #expectEnd(closeMs = CLOSE_MS_MAX): void {
     const { logger, scheduler } = this.#options;

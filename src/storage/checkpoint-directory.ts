@@ -1,22 +1,18 @@
 import { basename, join } from 'node:path';
 import type { GroupId } from '../base/brand.js';
+import type { KvorumError } from '../base/errors/error.js';
 import { namesIn, type FileSystem } from './file-system.js';
-import type { Migration } from './legacy-lmdb/migration.js';
+import type { MigrationOptions } from './legacy-lmdb/migration.js';
 import { RunHost, RunStore, type RunHostOptions } from './runs/index.js';
 import { corrupt } from './runs/errors.js';
 import { SETTING_ASIDE, type SetAsideArea } from './set-aside.js';
 import type { CheckpointStore } from './storage.js';
-import type { StorageLogger } from './wal/recovery.js';
 
 /** The prefix of all files of an LMDB checkpoint. */
 const LMDB_PREFIX = 'gen-';
 
 export interface CheckpointDirectoryOptions extends RunHostOptions {
   readonly dir: string;
-  /** Whether the format of the data directory allows runs. Otherwise checkpoints are LMDB files until `allowRuns`. */
-  readonly allowsRuns: boolean;
-  readonly logger: StorageLogger;
-  onFailed(error: Error): void;
 }
 
 /** The groups that have a directory in `dir`, the directory of all checkpoints. */
@@ -29,35 +25,35 @@ export function groupAt(path: string): GroupId {
   return decodeURIComponent(basename(path)) as GroupId;
 }
 
-/** The checkpoints of one replica, a directory for each group. It opens each in the format that the group has. */
+/** The directories in `dir` of the groups that have LMDB files, unless they are being set aside. */
+export function lmdbDirectories(fs: FileSystem, dir: string): readonly string[] {
+  const needsMigration = (names: readonly string[]): boolean =>
+    names.some((name) => name.startsWith(LMDB_PREFIX)) && !names.includes(SETTING_ASIDE);
+  return namesIn(fs, dir)
+    .map((name) => join(dir, name))
+    .filter((path) => needsMigration(namesIn(fs, path)));
+}
+
+/** The checkpoints of one replica, a directory for each group. */
 export class CheckpointDirectory {
   readonly host: RunHost;
   readonly #options: CheckpointDirectoryOptions;
-  /** Null in a data directory without LMDB checkpoints, which never loads their code. */
-  #migration: Migration | null = null;
-  #allowsRuns = false;
+  /** The errors of the groups whose LMDB files are too damaged to be migrated. */
+  #unmigrated = new Map<GroupId, KvorumError>();
   /** For each group, the number of `beginSetAside` calls that have not ended. */
   readonly #settingAside = new Map<GroupId, number>();
 
-  static async open(options: CheckpointDirectoryOptions): Promise<CheckpointDirectory> {
-    const { allowsRuns, dir, fs } = options;
-    const needsLmdb = !allowsRuns || namesIn(fs, dir).some((name) => holdsLmdb(fs, join(dir, name)));
-    const legacy = needsLmdb ? await import('./legacy-lmdb/migration.js') : null;
-    const directory = new CheckpointDirectory(options);
-    directory.#migration = legacy && new legacy.Migration(directory.host, options);
-    if (allowsRuns) directory.allowRuns();
-    return directory;
-  }
-
-  private constructor(options: CheckpointDirectoryOptions) {
+  constructor(options: CheckpointDirectoryOptions) {
     this.#options = options;
     this.host = new RunHost(options);
   }
 
-  /** Allows runs from now on, and migrates the groups that have LMDB files unless the host runs no jobs. */
-  allowRuns(): void {
-    this.#allowsRuns = true;
-    if (this.#options.jobs !== 'none') this.#migration?.begin();
+  /** Copies the LMDB checkpoints of older releases into runs, before any group opens. Rejects with storage_failed. */
+  async migrate(options: Omit<MigrationOptions, 'dirs' | 'host'>): Promise<void> {
+    const dirs = lmdbDirectories(this.#options.fs, this.#options.dir);
+    if (dirs.length === 0) return options.onBegin();
+    const { migrate } = await import('./legacy-lmdb/migration.js');
+    this.#unmigrated = await migrate({ ...options, dirs, host: this.host });
   }
 
   /** The directory of a group. A group id contains a slash, which a file name cannot. */
@@ -73,7 +69,8 @@ export class CheckpointDirectory {
     if (!this.#settingAside.has(group) && fs.existsSync(marker)) {
       throw corrupt(marker, 0, 'the replica stopped while it set this damaged checkpoint aside');
     }
-    if (this.#migration !== null && (!this.#allowsRuns || holdsLmdb(fs, path))) return this.#migration.open(path);
+    const damage = this.#unmigrated.get(group);
+    if (damage !== undefined) throw damage;
     return new RunStore(this.host, path);
   }
 
@@ -91,6 +88,7 @@ export class CheckpointDirectory {
     fs.syncDirSync(this.#options.dir);
     const names = fs.listSync(path).filter((name) => name !== SETTING_ASIDE);
     area.move(path, names, area.nextName(basename(path)));
+    this.#unmigrated.delete(group);
     this.#settingAside.set(group, (this.#settingAside.get(group) ?? 0) + 1);
   }
 
@@ -113,15 +111,11 @@ export class CheckpointDirectory {
     if (!fs.existsSync(path)) return;
     RunStore.remove(fs, path);
     fs.removeDirSync(path);
+    this.#unmigrated.delete(group);
   }
 
   /** Ends the background work. The stores must be closed first. */
   async close(): Promise<void> {
-    this.#migration?.close();
     await this.host.close();
   }
-}
-
-function holdsLmdb(fs: FileSystem, dir: string): boolean {
-  return namesIn(fs, dir).some((name) => name.startsWith(LMDB_PREFIX));
 }

@@ -1,20 +1,15 @@
-import { spawnSync } from 'node:child_process';
 import fs from 'node:fs';
 import { hostname } from 'node:os';
 import { KvorumError } from '../base/errors/error.js';
-import { errorCode, type DirectoryLock } from './file-system.js';
+import type { DirectoryLock } from './file-system.js';
 import { takeProcessLock } from './lock/process-lock.js';
 import { pinDirectory } from './pinned-directory.js';
-
-/** Exit status of `flock -n` when another process holds the lock. Any other nonzero status is a failure of flock. */
-const FLOCK_HELD = 1;
 
 /**
  * Locks a data directory through the file at `path`. The kernel releases the lock when the process ends, so kill -9
  * leaves no stale lock, and nothing depends on process ids, which are mostly 1 in containers.
  *
- * The file stays open while the lock is held, and names the holder for operators. It is also locked with flock(1) where
- * available, because versions before 0.2 know no other lock.
+ * The file stays open while the lock is held, and names the holder for operators.
  */
 export function lockDirectory(path: string): DirectoryLock {
   const fd = fs.openSync(path, 'a+', 0o600);
@@ -23,10 +18,7 @@ export function lockDirectory(path: string): DirectoryLock {
     // Checked first: a process that opens its own fcntl lock file a second time loses the lock.
     if (isOpenIn('self', fd))
       throw new KvorumError('data_dir_locked', `${path} is held by this process`, pidOf(holder));
-    // Without flock(1), a version before 0.2 shows only by its process id and by holding the file open.
-    const older = holder !== null && holder.pid !== process.pid && isOpenIn(String(holder.pid), fd);
-    const held = older || flock(path, fd) === 'held';
-    const release = held ? null : takeProcessLock(`${path}.mdb`);
+    const release = takeProcessLock(`${path}.mdb`);
     if (release === null) throw lockedError(path, holder);
     fs.ftruncateSync(fd, 0);
     fs.writeSync(fd, `${process.pid} ${hostname()}\n`, 0, 'latin1');
@@ -44,37 +36,13 @@ export function lockDirectory(path: string): DirectoryLock {
   }
 }
 
-/**
- * Takes a flock(2) lock, which Node lacks, by running flock(1) on the inherited descriptor. The lock belongs to the
- * open file description, so it outlives the child process.
- */
-function flock(path: string, fd: number): 'taken' | 'held' | 'missing' {
-  const { error, status, signal, stderr } = spawnSync('flock', ['-xn', '3'], {
-    stdio: ['ignore', 'ignore', 'pipe', fd],
-    encoding: 'utf8',
-  });
-  if (error !== undefined) {
-    if (['ENOENT', 'EACCES', 'ENOTDIR'].includes(errorCode(error))) return 'missing';
-    throw error;
-  }
-  if (status === 0) return 'taken';
-  if (status === FLOCK_HELD) return 'held';
-  const detail = stderr.trim() === '' ? '' : `: ${stderr.trim()}`;
-  throw new KvorumError(
-    'storage_failed',
-    `${path} cannot be locked, so it is unknown whether another process uses the data directory. ` +
-      `flock(1) ended with ${status === null ? String(signal) : `status ${status}`}${detail}. ` +
-      'Network file systems often have no locks: use a local disk',
-  );
-}
-
-interface Holder {
+export interface Holder {
   readonly pid: number;
   readonly host: string | null;
 }
 
 /** True if process `pid` has another descriptor on the file of `fd`; false if /proc is absent or unreadable. */
-function isOpenIn(pid: string, fd: number): boolean {
+export function isOpenIn(pid: string, fd: number): boolean {
   const own = fs.fstatSync(fd);
   const dir = `/proc/${pid}/fd`;
   let names: string[];
@@ -94,7 +62,7 @@ function isOpenIn(pid: string, fd: number): boolean {
   });
 }
 
-function readHolder(fd: number): Holder | null {
+export function readHolder(fd: number): Holder | null {
   const bytes = Buffer.alloc(300);
   const [pid = '', host = null] = bytes
     .toString('latin1', 0, fs.readSync(fd, bytes, 0, bytes.length, 0))
@@ -103,7 +71,7 @@ function readHolder(fd: number): Holder | null {
   return /^[1-9]\d{0,9}$/.test(pid) ? { pid: Number(pid), host } : null;
 }
 
-function lockedError(path: string, holder: Holder | null): KvorumError {
+export function lockedError(path: string, holder: Holder | null): KvorumError {
   const host = holder?.host ?? hostname();
   // The holder is not this process, so an equal process id must belong to another PID namespace.
   const here = holder?.pid === process.pid ? ' of another container' : '';

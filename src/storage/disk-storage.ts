@@ -10,7 +10,7 @@ import { messageOf } from '../base/errors/is-error.js';
 import { backgroundScheduler, type Scheduler } from '../base/scheduler.js';
 import { CheckpointDirectory, groupAt, groupsWithCheckpoints } from './checkpoint-directory.js';
 import { DamageNotifier, DirectoryDamage, isDirectoryDamage } from './damage.js';
-import { DATA_DIR, isDirectoryGone } from './data-directory.js';
+import { DATA_DIR, isDirectoryGone, lockDataDirectory } from './data-directory.js';
 import { bytesToSpare, fileBytesMaxOf, spaceLeft, UNBOUNDED_SPACE, type SpaceLeft } from './disk-limits.js';
 import { namesIn, readFileSync, type FileSystem, type DirectoryLock } from './file-system.js';
 import {
@@ -22,6 +22,7 @@ import {
   IDENTITY_FILE,
   readIdentity,
   withFeatureLevel,
+  withRunsFormat,
   writeIdentity,
   type IdentityFile,
 } from './identity.js';
@@ -45,7 +46,6 @@ import type {
   StorageIdentity,
   WritingIdentity,
 } from './storage.js';
-import { COMPRESSED_FORMAT_VERSION } from './wal/format.js';
 import { SegmentedLog } from './wal/segmented-log.js';
 import { checkLogOwner, segmentNames } from './wal/replay.js';
 import type { StorageLogger } from './wal/recovery.js';
@@ -110,7 +110,7 @@ async function openOnce(options: StorageOptions): Promise<Storage> {
   let lock: DirectoryLock | null = null;
   try {
     fs.makeDirSync(dir);
-    lock = fs.lockSync(join(dir, DATA_DIR.lock));
+    lock = await lockDataDirectory(fs, dir);
     return await openLocked(options, fs, lock);
   } catch (error) {
     lock?.release();
@@ -156,8 +156,8 @@ async function openLocked(options: StorageOptions, fs: FileSystem, lock: Directo
     onFailed: (error) => failures.notify(error),
   });
   try {
-    const file = settleIdentity(options, fs, found, log);
-    const checkpoints = await openCheckpoints(options, file, log, { damage, failures }, stores);
+    const checkpoints = openCheckpoints(options, log, { damage, failures }, stores);
+    const file = await migrate(options, fs, settleIdentity(options, fs, found, log), checkpoints);
     const mint = options.mintWriterId ?? mintedBy(clock ?? systemClock);
     const { wrapCheckpoint } = options;
     const opened = { fs, dir, file, fsync, mint, log, lock, reserve, failures, checkpoints, wrapCheckpoint };
@@ -195,20 +195,18 @@ function dataBytesOf(stores: ReadonlyMap<GroupId, CheckpointStore>, log: Segment
 
 function openCheckpoints(
   options: StorageOptions,
-  file: IdentityFile,
   log: SegmentedLog,
   { damage, failures }: Pick<Opened, 'damage' | 'failures'>,
   stores: ReadonlyMap<GroupId, CheckpointStore>,
-): Promise<CheckpointDirectory> {
+): CheckpointDirectory {
   const { checkpointFilesMax, dir, fs = nodeFileSystem, logger = () => undefined, runTuning, scheduler } = options;
   const isRealDisk = fs === nodeFileSystem;
   const dataBytes = (): number => dataBytesOf(stores, log);
   const freeBytes = (usesHeadroom: boolean): number => bytesToSpare(measure(options), usesHeadroom, dataBytes);
   const tableBytesMax = Math.min(DEFAULT_TUNING.tableBytesMax, fileBytesMaxOf(measure(options)));
-  return CheckpointDirectory.open({
+  return new CheckpointDirectory({
     fs,
     dir: join(dir, DATA_DIR.checkpoint),
-    allowsRuns: allowsRuns(file),
     scheduler,
     // Another thread can reach only the real disk.
     jobs: isRealDisk ? 'thread' : 'inline',
@@ -216,9 +214,7 @@ function openCheckpoints(
     isShortOfSpace: () => freeBytes(false) < 0,
     tuning: { tableBytesMax, ...runTuning },
     filesMax: checkpointFilesMax,
-    // Compress only once the log's format keeps out older versions, which could not read such a checkpoint.
-    compresses: () => options.compresses === true && log.formatVersion >= COMPRESSED_FORMAT_VERSION,
-    logger,
+    compresses: options.compresses,
     onFailed: (error) => failures.notify(error),
     onDamaged: (path, error, foundBy) => {
       if (options.hidesDamage?.() === true) return;
@@ -227,6 +223,24 @@ function openCheckpoints(
     },
     onMergeFailed: (error) => logger('compaction_postponed', { reason: error.message }),
   });
+}
+
+/** Brings the directory of an older release to the current format, and returns its identity. */
+async function migrate(
+  options: StorageOptions,
+  fs: FileSystem,
+  file: IdentityFile,
+  checkpoints: CheckpointDirectory,
+): Promise<IdentityFile> {
+  const current = allowsRuns(file) ? file : withRunsFormat(file);
+  await checkpoints.migrate({
+    freeBytes: () => measure(options)?.freeBytes ?? 0,
+    onBegin: () => {
+      if (current !== file) writeIdentity(fs, options.dir, current);
+    },
+    logger: options.logger ?? (() => undefined),
+  });
+  return current;
 }
 
 /** Assigns an id to a data directory that has none, and records the layouts of its keyspaces. */
@@ -395,7 +409,6 @@ class DiskStorage implements Storage {
     assert(!this.#closed, 'a closed storage records nothing');
     assert(level > this.featureLevel, 'a feature level only rises');
     this.#record(withFeatureLevel(this.#file, level), 'the feature level');
-    this.#opened.checkpoints.allowRuns();
   }
 
   get repair(): RepairRecord {

@@ -17,7 +17,7 @@ import { isRepairRecord, type RepairRecord } from './repair-record.js';
 export const IDENTITY_FILE = 'IDENTITY';
 /**
  * The format of a data directory that may hold runs and use feature level 1, which versions before 0.3 refuse. A new
- * directory has it from the start; one of an older version gets it with feature level 1, and can go back until then.
+ * directory has it from the start, and one of an older version gets it before its migration.
  */
 const RUNS_FORMAT_VERSION = RELEASE_0_3.formats.identity;
 
@@ -136,7 +136,11 @@ function readPeerHeaps(value: unknown): Pick<IdentityFile, 'peerHeapsMiB'> {
 }
 
 export function withFeatureLevel(file: IdentityFile, featureLevel: number): IdentityFile {
-  return { ...file, formatVersion: RUNS_FORMAT_VERSION, createdBy: VERSION, featureLevel };
+  return { ...withRunsFormat(file), featureLevel };
+}
+
+export function withRunsFormat(file: IdentityFile): IdentityFile {
+  return { ...file, formatVersion: RUNS_FORMAT_VERSION, createdBy: VERSION };
 }
 
 /** True if checkpoints may be written as runs, because no version that would misread them opens the directory. */
@@ -201,7 +205,6 @@ export function completeIdentity(
   used: boolean,
   mintDirectoryId: () => string,
 ): IdentityFile {
-  if (found?.featureLevel !== undefined && !allowsRuns(found)) return withFeatureLevel(found, found.featureLevel);
   if (found !== null && found.folder !== null) return found;
   assert(found !== null || !used, 'a log in use without an identity is refused');
   const folder = mintDirectoryId();

@@ -173,10 +173,10 @@ export interface CheckpointStore extends CheckpointReader {
   openSnapshot(format?: SnapshotFormat): SnapshotSource;
   /** Starts receiving a snapshot, which replaces the state only when `finish` resolves. At most one at a time. */
   openInstall(): SnapshotSink;
-  /** Opens a branch of the last checkpoint, which the caller closes before the store. Absent in a bare LMDB store. */
-  openBranch?(): CheckpointBranch;
-  /** Opens an empty spool beside the checkpoint. Absent like `openBranch`. */
-  openSpool?(): Spool;
+  /** Opens a branch of the last checkpoint, which the caller closes before the store. */
+  openBranch(): CheckpointBranch;
+  /** Opens an empty spool beside the checkpoint. */
+  openSpool(): Spool;
   /** Size of the checkpoint on disk, for metrics. */
   readonly bytes: number;
   close(): Promise<void>;

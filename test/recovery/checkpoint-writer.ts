@@ -8,7 +8,6 @@ storage.onFailed((error) => {
   throw error;
 });
 const store = storage.checkpoint(GROUP, 'none');
-if (storage.featureLevel === 0) storage.recordFeatureLevel(1);
 for (let round = (store.mark?.index ?? 0) + 1; ; round++) {
   await store.write(markAt(round), changesOf(round));
   process.stdout.write(`${round}\n`);

@@ -1,149 +1,91 @@
-// The simulated disk holds all files but the contents of the LMDB files, which LMDB maps from the same real paths.
-// Nothing writes to those from the feature level's rise on, and the simulated names decide whether they exist.
+// The simulated disk holds all files, but LMDB maps its own from the same real paths. The migration never writes to those,
+// and the simulated names decide whether they exist.
 import assert from 'node:assert/strict';
+import { readdirSync, readFileSync, statSync } from 'node:fs';
 import { join } from 'node:path';
-import { setImmediate } from 'node:timers/promises';
-import t, { type Test } from 'tap';
-import { groupId, type GroupId } from '../../src/base/brand.js';
+import t from 'tap';
 import { createPrng } from '../../src/base/prng.js';
 import { readIdentity } from '../../src/storage/identity.js';
 import { openStorage, type StorageOptions } from '../../src/storage/index.js';
-import { LmdbCheckpoint } from '../../src/storage/legacy-lmdb/lmdb-checkpoint.js';
 import type { Survives } from '../../src/storage/memory/simulated-file.js';
 import { SimulatedFileSystem, type Fault } from '../../src/storage/memory/simulated-file-system.js';
-import { nodeFileSystem } from '../../src/storage/node-file-system.js';
-import type { Storage } from '../../src/storage/storage.js';
-import { markAt } from '../contract/storage-fixture.js';
-import {
-  checkpointDir,
-  createLegacyDirectory,
-  deletes,
-  formatOf,
-  optionsAt,
-  puts,
-  stateAfter,
-  stateOf,
-} from '../fixtures/data-directory.js';
+import { unpackArchive } from '../compat/pinned/archive.js';
+import { LMDB_RECORDING, STATES, WAITING } from '../compat/pinned/lmdb-groups.js';
+import { createLegacyDirectory, formatOf, optionsAt, statesIn } from '../fixtures/data-directory.js';
 import { effort } from '../fixtures/effort.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { TestScheduler } from '../unit/storage/runs/fixture.js';
 
-const [BUSY, IDLE] = [groupId('default', 0), groupId('default', 1)];
-/** The changes of BUSY by the index of their checkpoint, from 1. LMDB holds the first. */
-const WRITES = [puts(0, 60, 'old'), [...puts(50, 70, 'new'), ...deletes(0, 20)], deletes(30, 55)];
-/** Larger than BUSY, so that it migrates second. */
-const IDLE_PAIRS = puts(0, 12, 'idle', 400);
-const LMDB_PAIRS = new Map([
-  [BUSY, WRITES[0] ?? []],
-  [IDLE, IDLE_PAIRS],
-]);
+t.setTimeout(600_000);
 
-async function createLmdbFiles(t: Test): Promise<string> {
-  const dir = testDirectory(t);
-  for (const [group, pairs] of LMDB_PAIRS) {
-    const store = new LmdbCheckpoint(nodeFileSystem, checkpointDir(dir, group));
-    await store.write(markAt(1), pairs);
-    await store.close();
-  }
-  return dir;
+const dir = testDirectory(t);
+unpackArchive(LMDB_RECORDING, dir);
+const FILES = readdirSync(dir, { recursive: true, encoding: 'utf8' })
+  .map((name) => join(dir, name))
+  .filter((path) => statSync(path).isFile())
+  .map((path) => [path, path.includes('/gen-') ? Buffer.of() : readFileSync(path)] as const);
+
+function optionsOn(fs: SimulatedFileSystem): StorageOptions {
+  return { ...optionsAt(dir), fs, scheduler: new TestScheduler() };
 }
 
-function optionsOn(dir: string, fs: SimulatedFileSystem, scheduler = new TestScheduler()): StorageOptions {
-  return { ...optionsAt(dir), fs, scheduler };
-}
-
-function hasLmdb(dir: string, fs: SimulatedFileSystem): boolean {
-  return [BUSY, IDLE].some((group) => formatOf(dir, group, fs).includes('lmdb'));
-}
-
-interface Interrupted {
-  readonly fs: SimulatedFileSystem;
-  /** The index of the last checkpoint of BUSY whose write has resolved. */
-  readonly acknowledged: number;
-  /** False if the migration has fewer operations than `failAt`. */
-  readonly isHit: boolean;
-}
-
-/** Raises the feature level and writes to BUSY, until `fault` hits the operation number `failAt` from the rise on. */
-async function migrateUntil(dir: string, failAt: number, fault: Fault): Promise<Interrupted> {
+/** Opens the directory until `fault` hits the operation number `failAt`. Resolves to null if the start has fewer operations. */
+async function migrateUntil(failAt: number, fault: Fault): Promise<SimulatedFileSystem | null> {
   let left = Number.POSITIVE_INFINITY;
-  const later = (complete: () => () => void): void => queueMicrotask(() => complete()());
-  const fs = new SimulatedFileSystem({
-    hooks: { fault: () => (--left === 0 ? fault : null), later, onDurable: () => undefined },
-  });
-  await createLegacyDirectory(optionsOn(dir, fs));
-  for (const group of LMDB_PAIRS.keys()) {
-    for (const name of ['gen-1.mdb', 'gen-1.mdb-lock']) fs.replace(join(checkpointDir(dir, group), name), Buffer.of());
-  }
-  const storage = await openStorage(optionsOn(dir, fs));
-  const [busy] = [BUSY, IDLE].map((group) => storage.checkpoint(group, 'none'));
-  let acknowledged = 1;
-  const history = async (): Promise<void> => {
-    storage.recordFeatureLevel(1);
-    for (const changes of WRITES.slice(1)) {
-      await busy?.write(markAt(acknowledged + 1), changes);
-      acknowledged++;
-    }
+  let onCrash: () => void;
+  const crash = new Promise<void>((resolve) => (onCrash = resolve));
+  const hit = (): Fault | null => {
+    if (--left !== 0) return null;
+    if (fault === 'crash after') setImmediate(onCrash);
+    return fault;
   };
+  const later = (complete: () => () => void): void => queueMicrotask(() => complete()());
+  const fs = new SimulatedFileSystem({ hooks: { fault: hit, later, onDurable: () => undefined } });
+  await createLegacyDirectory(optionsOn(fs));
+  for (const [path, bytes] of FILES) fs.replace(path, bytes);
   left = failAt;
-  // A crash swallows the callbacks of fsyncs, so the history may never end; all its other steps are microtasks.
-  history().catch(() => undefined);
-  await setImmediate();
+  // A crash swallows the callbacks of fsyncs, so the start may never end.
+  const opening = openStorage(optionsOn(fs)).catch((error: unknown) => {
+    if (!fs.crashed) assert.equal((error as { readonly code?: string }).code, 'storage_failed', String(error));
+  });
+  const storage = await Promise.race([opening, crash]);
   const isHit = left <= 0;
   left = Number.POSITIVE_INFINITY;
-  if (!fs.crashed) assert.equal(busy && stateOf(busy), stateAfter(...WRITES.slice(0, acknowledged)));
-  return { fs, acknowledged, isHit };
+  if (storage !== undefined && !fs.crashed) assert.deepEqual(statesIn(storage, STATES.keys()), STATES);
+  return isHit ? fs : null;
 }
 
-/** Checks both groups, and returns the index of the checkpoint of BUSY. */
-function checkStates(storage: Storage, acknowledged: number): number {
-  const open = (group: GroupId): ReturnType<Storage['checkpoint']> => storage.checkpoint(group, 'none');
-  const index = open(BUSY).mark?.index ?? 0;
-  assert.ok(index >= acknowledged, 'an acknowledged checkpoint survives');
-  assert.equal(stateOf(open(BUSY)), stateAfter(...WRITES.slice(0, index)));
-  assert.deepEqual([open(IDLE).mark?.index, stateOf(open(IDLE))], [1, stateAfter(IDLE_PAIRS)]);
-  return index;
-}
-
-/** Starts on what a crash has left, and lets the migration end. Returns the index of the checkpoint of BUSY. */
-async function restart(dir: string, fs: SimulatedFileSystem, acknowledged: number): Promise<number> {
-  const hasRuns = [BUSY, IDLE].some((group) => formatOf(dir, group, fs).includes('runs'));
+/** Starts on what a failure has left. */
+async function restart(fs: SimulatedFileSystem): Promise<void> {
+  const hasRuns = fs.existsSync(join(dir, 'checkpoint', encodeURIComponent(WAITING), 'MANIFEST'));
   assert.ok(!hasRuns || readIdentity(fs, dir)?.formatVersion === 3, 'older versions refuse a directory with runs');
-  const storage = await openStorage(optionsOn(dir, fs));
-  storage.onFailed(assert.ifError);
-  const index = checkStates(storage, acknowledged);
-  if (storage.featureLevel === 0) storage.recordFeatureLevel(1);
-  await setImmediate();
-  checkStates(storage, index);
+  const storage = await openStorage(optionsOn(fs));
+  assert.deepEqual(statesIn(storage, STATES.keys()), STATES);
   await storage.close();
-  assert.ok(!hasLmdb(dir, fs), 'the migration ends');
-  return index;
+  for (const group of STATES.keys()) assert.doesNotMatch(formatOf(dir, group, fs), /lmdb/, 'the migration has ended');
 }
 
-const FAULTS: readonly Fault[] = ['crash after', 'EIO', 'ENOSPC'];
+const FAULTS: readonly Fault[] = ['crash after', 'ENOSPC', 'EIO'];
 
-t.test('a power loss, kill -9 or I/O error at any operation of a migration loses nothing', async (t) => {
-  const dir = await createLmdbFiles(t);
+t.test('a power loss, kill -9, full disk or I/O error at any operation of a migration loses nothing', async (t) => {
   for (const fault of FAULTS) {
-    const stride = effort(fault === 'crash after' ? 2 : 11, 1);
     let failAt = 1;
-    for (let isHit = true; isHit; failAt += stride) {
+    for (; ; failAt += effort(fault === 'EIO' ? 7 : 1, 1)) {
       const prng = createPrng(failAt);
       const losses: Survives[] = [() => prng.between(0, 1) === 0, (what) => what === 'name', () => false];
       try {
-        const interrupted = await migrateUntil(dir, failAt, fault);
-        const { acknowledged, fs } = interrupted;
-        ({ isHit } = interrupted);
-        for (const survives of losses.slice(0, effort(1, 3))) await restart(dir, fs.crash({ survives }), acknowledged);
-        // A checkpoint recovered after kill -9 must survive a power loss, because WAL compaction relies on it.
+        const fs = await migrateUntil(failAt, fault);
+        if (fs === null) break;
+        for (const survives of losses.slice(0, effort(1, 3))) await restart(fs.crash({ survives }));
+        // What a start has recovered after kill -9 must survive a power loss.
         const killed = fs.release();
-        const seen = await restart(dir, killed, acknowledged);
-        await restart(dir, killed.crash({ survives: () => false }), seen);
+        await restart(killed);
+        if (effort(failAt % 4, 0) === 0) await restart(killed.crash({ survives: () => false }));
       } catch (error) {
         t.error(error, `${fault} at operation ${failAt}`);
         return;
       }
     }
-    t.ok(failAt > 80, `${fault}: ${failAt} operations`);
+    t.ok(failAt > 60, `${fault}: ${failAt} operations`);
   }
 });

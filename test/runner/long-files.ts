@@ -135,7 +135,7 @@ export const LONG_FILES: readonly string[] = [
   'mutants/unit-test',
   'recovery/failing-entries',
   'recovery/legacy-lmdb-damage',
-  'recovery/legacy-lmdb-kill',
+  'recovery/migration-disk',
   'recovery/migration-crash',
   'sim/calm-plans',
   'sim/disasters',

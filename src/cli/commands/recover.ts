@@ -148,7 +148,7 @@ function distinct(ids: readonly string[]): readonly string[] {
 async function showPlan(dirs: readonly string[], json: boolean): Promise<void> {
   const survivors: Survivor[] = [];
   for (const dir of dirs) {
-    const stopped = await StoppedDirectory.open(dir);
+    const stopped = await StoppedDirectory.read(dir);
     try {
       survivors.push(survivorOf(stopped));
     } finally {

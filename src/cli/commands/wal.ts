@@ -2,7 +2,7 @@ import { join } from 'node:path';
 import { Command, InvalidArgumentError } from 'commander';
 import { isKvorumError, KvorumError } from '../../base/errors/error.js';
 import { parseOriginLog, replicaId, type GroupId } from '../../base/brand.js';
-import { DATA_DIR } from '../../storage/disk-storage.js';
+import { DATA_DIR, lockDataDirectory } from '../../storage/data-directory.js';
 import type { DirectoryLock } from '../../storage/file-system.js';
 import { readIdentity, type IdentityFile } from '../../storage/identity.js';
 import { nodeFileSystem as fs } from '../../storage/node-file-system.js';
@@ -39,7 +39,7 @@ export function walCommand(): Command {
     .option('--group <id>', 'only this group, for example default/0, with the logs of its origins')
     .option('--limit <n>', 'stop after this many records, 0 for all', wholeNumber, DUMP_LIMIT)
     .action((dir: string, options: { group?: string; limit: number }, command: Command) => {
-      dump(dir, wantsJson(command), options.group ?? null, options.limit);
+      return dump(dir, wantsJson(command), options.group ?? null, options.limit);
     });
   return wal;
 }
@@ -48,8 +48,8 @@ function wantsJson(command: Command): boolean {
   return command.optsWithGlobals()['output'] === 'json';
 }
 
-function verify(dir: string, json: boolean): void {
-  const { identity, release } = open(dir);
+async function verify(dir: string, json: boolean): Promise<void> {
+  const { identity, release } = await open(dir);
   try {
     const replay = read(dir, identity, {}, (damage) => {
       if (json) printJson({ dir, ok: false, ...owner(identity), damage: { detail: damage.message, ...damage.extra } });
@@ -147,8 +147,8 @@ interface Line {
   readonly effects?: readonly (readonly ShownEffect[])[];
 }
 
-function dump(dir: string, json: boolean, group: string | null, limit: number): void {
-  const { identity, release } = open(dir);
+async function dump(dir: string, json: boolean, group: string | null, limit: number): Promise<void> {
+  const { identity, release } = await open(dir);
   const rows: string[][] = [];
   let count = 0;
   const print = (line: Line): void => {
@@ -269,7 +269,7 @@ function owner(identity: IdentityFile | null): { cluster: string | null; replica
 }
 
 /** Checks that this is a replica's data directory and that no replica runs on it: a log that is written looks torn. */
-function open(dir: string): { identity: IdentityFile | null; release: () => void } {
+async function open(dir: string): Promise<{ identity: IdentityFile | null; release: () => void }> {
   if (!fs.existsSync(join(dir, DATA_DIR.log))) {
     throw new KvorumError(
       'usage',
@@ -277,10 +277,9 @@ function open(dir: string): { identity: IdentityFile | null; release: () => void
     );
   }
   const identity = readIdentity(fs, dir);
-  const lockFile = join(dir, DATA_DIR.lock);
   let lock: DirectoryLock | null = null;
   try {
-    if (fs.existsSync(lockFile)) lock = fs.lockSync(lockFile);
+    if (fs.existsSync(join(dir, DATA_DIR.lock))) lock = await lockDataDirectory(fs, dir);
   } catch (error) {
     if (isKvorumError(error)) throw error;
     process.stderr.write(`warning: cannot determine whether a replica runs on ${dir}: ${String(error)}\n`);

@@ -39,23 +39,6 @@ export function isBlankLmdbFile(path: string): boolean {
   return first.subarray(PAGE_NUMBER_BYTES).equals(second.subarray(PAGE_NUMBER_BYTES)) && checkLmdbFile(path) === null;
 }
 
-/**
- * Truncates the space that a failed transaction added to the file, which the log needs on a full disk. No live data
- * lies beyond the last page of the latest transaction, and LMDB extends the file again as needed.
- */
-export function trimLmdbFile(path: string): void {
-  const fd = openSync(path, 'r+');
-  try {
-    const first = readMeta(fd, 0);
-    const second = first === null ? null : readMeta(fd, first.pageBytes);
-    if (first === null || second === null) return;
-    const wholeBytes = (Math.max(first.lastPage, second.lastPage) + 1) * first.pageBytes;
-    if (fstatSync(fd).size > wholeBytes) ftruncateSync(fd, wholeBytes);
-  } finally {
-    closeSync(fd);
-  }
-}
-
 function readMeta(fd: number, at: number): { pageBytes: number; lastPage: number; transaction: number } | null {
   const bytes = Buffer.alloc(META.end);
   if (readSync(fd, bytes, 0, META.end, at) < META.end) return null;

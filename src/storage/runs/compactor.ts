@@ -1,15 +1,12 @@
 import { isKvorumError, KvorumError } from '../../base/errors/error.js';
 import { isMachineCode, withMachineCause } from '../machine-failure.js';
-import { Batch } from './batch.js';
 import { isCorrupt, storageError } from './errors.js';
-import { fillBatch, flushBatch } from './flush.js';
 import { shareTables } from './jobs.js';
 import { fullTier, garbageBytes, isGarbageDue, stepsBehind } from './merge-policy.js';
 import { UNBOUNDED } from './record.js';
 import { tablesOf, type Run } from './run.js';
 import { tableBytesFor } from './tuning.js';
 import type { VersionSet } from './version-set.js';
-import type { BottomLayer, Pair, Version } from './version.js';
 
 /** The merge of a tier takes at most half of the headroom that is left. */
 const TIER_PEAKS_IN_HEADROOM = 2;
@@ -26,17 +23,8 @@ interface Merge {
   readonly freesSpace: boolean;
 }
 
-/** The copy of the bottom layer in progress; a failure or a restart begins it again. */
-interface Migration {
-  /** The pinned version that keeps the layer open. */
-  readonly version: Version;
-  /** One scan for all batches, because the layer can check only a whole scan for lost keys. */
-  readonly pairs: Iterator<Pair>;
-  run: Run;
-}
-
 /**
- * Runs the merges of one store, and the migration of its bottom layer, one step at a time. New runs can be merged
+ * Runs the merges of one store one step at a time. New runs can be merged
  * while a long merge of older ones is under way; the newest merge goes first.
  */
 export class Compactor {
@@ -45,7 +33,6 @@ export class Compactor {
   readonly #versions: VersionSet;
   /** The merges in progress, oldest runs first. */
   #merges: Merge[] = [];
-  #migration: Migration | null = null;
   #running: Promise<void> | null = null;
   /** The writes that wait for the end of the current step. */
   #waiting: (() => void)[] = [];
@@ -109,25 +96,23 @@ export class Compactor {
     this.#wakeWrites();
   }
 
-  /** Waits for the cancelled step, and deletes an incomplete migration. */
+  /** Waits for the cancelled step. */
   async close(): Promise<void> {
     this.stop();
     await this.idle();
-    this.#abandonMigration();
   }
 
   /** Plans the next merge, and returns true if there is a step to run. */
   #hasWork(): boolean {
     const { current, directory, host, inherited, isStopped } = this.#versions;
     if (isStopped || this.#hasFailed || directory.poison !== null || host.options.jobs === 'none') return false;
-    // An installed snapshot replaces the inputs of all merges, and the bottom layer.
+    // An installed snapshot replaces the inputs of all merges.
     this.#merges = this.#merges.filter(({ inputs }) => current.runs.includes(inputs[0] as Run));
     // A branch merges only its own runs: its trunk would keep the inputs of any other merge on disk.
     const runs = current.runs.filter((run) => run !== this.absorbed && inherited?.includes(run) !== true);
     const isShortOfSpace = this.#isUrged || host.options.isShortOfSpace?.() === true;
     // Merging a tier frees little, so on a full disk it gives way to the merge that drops the garbage.
-    const mayMergeAll =
-      current.bottom === null && (isShortOfSpace ? this.#merges[0]?.isWhole !== true : this.#merges.length === 0);
+    const mayMergeAll = isShortOfSpace ? this.#merges[0]?.isWhole !== true : this.#merges.length === 0;
     if (inherited === null && mayMergeAll && isGarbageDue(runs, isShortOfSpace, host.tuning)) {
       this.#planGarbageMerge(runs);
     } else {
@@ -136,7 +121,7 @@ export class Compactor {
       if (tier !== null) this.#merges.push({ inputs: tier, position: '', isWhole: false, freesSpace: false });
     }
     this.#isUrged &&= this.#merges.length > 0;
-    return this.#merges.length > 0 || (inherited === null && current.bottom !== null) || this.#migration !== null;
+    return this.#merges.length > 0;
   }
 
   /**
@@ -197,15 +182,13 @@ export class Compactor {
 
   async #step(): Promise<void> {
     if (!this.#hasWork()) return;
-    const { current, directory } = this.#versions;
-    const merge = this.#merges.at(-1);
+    const { directory } = this.#versions;
+    const merge = this.#merges.at(-1) as Merge;
     if (!this.#hasRoom(merge)) {
       const cause = Object.assign(new Error('ENOSPC'), { code: 'ENOSPC' });
       throw new KvorumError('storage_failed', `${directory.path}: no room for a merge`, { cause });
     }
-    if (merge !== undefined) await this.#mergeStep(merge);
-    else if (current.bottom !== null) await this.#migrationStep(current.bottom);
-    else this.#abandonMigration();
+    await this.#mergeStep(merge);
   }
 
   /**
@@ -213,12 +196,11 @@ export class Compactor {
    * halfway keeps the space that later deletes would need. A tier may use the headroom if its peak is small: the flushes
    * on a full disk would otherwise pile up runs, each of which raises the peak of the whole merge.
    */
-  #hasRoom(merge: Merge | undefined): boolean {
+  #hasRoom(merge: Merge): boolean {
     const { current, host } = this.#versions;
     const { freeBytes } = host.options;
     if (freeBytes === undefined) return true;
     const tableBytes = tableBytesFor(host.tuning, current.bytes);
-    if (merge === undefined) return freeBytes(false) >= Math.min(tableBytes, current.bytes);
     const { freesSpace, inputs, isWhole, position } = merge;
     // Slices, because the tables of an abandoned merge also hold records that it has copied already.
     const inputBytes = inputs.flat().reduce((sum, { bytes }) => sum + bytes, 0);
@@ -251,7 +233,6 @@ export class Compactor {
         tableBytes: tableBytesFor(tuning, version.bytes),
         firstId,
         older: shareTables(version.runs.slice(version.runs.indexOf(inputs.at(-1) as Run) + 1)),
-        bottomBytes: version.bottom?.bytes ?? null,
         bytesPerSecond: isUrgent ? Number.POSITIVE_INFINITY : tuning.mergeBytesPerSecond,
         stopped,
         inputs: shareTables(inputs),
@@ -261,9 +242,9 @@ export class Compactor {
       host.counters.mergeSteps++;
       for (const table of tablesOf(runs)) if (!version.tables.has(table)) host.counters.mergedBytes += table.bytes;
       await versions.commit(
-        ({ bottom, mark, runs: all }) => {
+        ({ mark, runs: all }) => {
           const from = all.indexOf(inputs[0] as Run);
-          return from === -1 ? null : { mark, bottom, runs: all.toSpliced(from, inputs.length, ...runs) };
+          return from === -1 ? null : { mark, runs: all.toSpliced(from, inputs.length, ...runs) };
         },
         () => {
           merge.inputs = runs.filter((run) => run.length > 0);
@@ -277,41 +258,8 @@ export class Compactor {
     }
   }
 
-  /** Copies one batch of the bottom layer, and replaces the layer after the last one. */
-  async #migrationStep(bottom: BottomLayer): Promise<void> {
-    const versions = this.#versions;
-    this.#migration ??= { pairs: bottom.range('', null)[Symbol.iterator](), version: versions.pin(), run: [] };
-    const migration = this.#migration;
-    const batch = new Batch(versions.host.tuning.batchBytes);
-    const hasMore = await fillBatch(versions, batch, migration.pairs);
-    const mayEmbed = !hasMore && migration.run.length === 0;
-    const run = await flushBatch(versions, batch, {
-      ranges: [],
-      older: [],
-      bottomBytes: null,
-      storeBytes: bottom.bytes,
-      mayEmbed,
-    });
-    migration.run = [...migration.run, ...run];
-    if (hasMore) return;
-    await versions.commit(({ bottom: current, mark, runs }) =>
-      current === null ? null : { mark, runs: [...runs, migration.run], bottom: null },
-    );
-    this.#abandonMigration();
-  }
-
-  /** Forgets the migration, and deletes its tables unless they were committed. */
-  #abandonMigration(): void {
-    if (this.#migration === null) return;
-    this.#migration.pairs.return?.();
-    this.#versions.discard([this.#migration.run]);
-    this.#versions.unpin(this.#migration.version);
-    this.#migration = null;
-  }
-
   #onError(error: Error): void {
     const { directory, host, isStopped } = this.#versions;
-    this.#abandonMigration();
     if (isStopped || directory.poison !== null) return;
     host.counters.mergesFailed++;
     if (!isKvorumError(error) || !isMachineCode(withMachineCause(error).code)) {

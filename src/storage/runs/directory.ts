@@ -43,11 +43,6 @@ export class StoreDirectory {
     return this.#hasManifest;
   }
 
-  /** True if the directory holds a store, or the tables of one that has lost its manifest. */
-  get exists(): boolean {
-    return this.#names().some((name) => name === MANIFEST_NAME || name.endsWith('.run'));
-  }
-
   /** Reads the manifest, checks the sizes of its tables, and removes the leftovers of a crash. */
   recover(): Manifest | null {
     if (this.#fs.existsSync(this.#pathOf(DROPPED))) this.remove();

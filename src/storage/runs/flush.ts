@@ -10,7 +10,6 @@ export interface FlushOptions {
   readonly ranges: readonly Span[];
   /** The runs below the new one; the caller keeps their files. */
   readonly older: readonly Run[];
-  readonly bottomBytes: number | null;
   /** Size of the store, which decides the size of the tables and the thread of the job. */
   readonly storeBytes: number;
   readonly mayEmbed: boolean;
@@ -41,7 +40,7 @@ export async function fillBatch(
 export async function flushBatch(versions: VersionSet, batch: Batch, options: FlushOptions): Promise<Run> {
   const { directory, host, stopped } = versions;
   const { tuning } = host;
-  const { bottomBytes, older, ranges } = options;
+  const { older, ranges } = options;
   const { content } = batch;
   const inputBytes = ranges.reduce((sum, [start, end]) => sum + start.length + end.length, content.length);
   if (inputBytes === 0) return [];
@@ -56,12 +55,11 @@ export async function flushBatch(versions: VersionSet, batch: Batch, options: Fl
     tableBytes,
     firstId,
     older: shareTables(older),
-    bottomBytes,
     bytesPerSecond: Number.POSITIVE_INFINITY,
     stopped,
     batch: content,
     ranges,
-    compresses: host.options.compresses?.() === true,
+    compresses: host.options.compresses === true,
     isEmbedded,
   }));
   for (const { bytes } of tablesOf(runs)) host.counters.flushedBytes += bytes;

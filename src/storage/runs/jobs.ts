@@ -49,7 +49,6 @@ interface CommonJob {
   /** The id of the first table that the job writes; further tables take the following ids. */
   readonly firstId: number;
   readonly older: readonly Run<SharedTable>[];
-  readonly bottomBytes: number | null;
   /** The job's pace; Infinity for none. */
   readonly bytesPerSecond: number;
   /** A flag in shared memory that cancels the job at its next pause. */
@@ -91,12 +90,12 @@ export function shareTables(runs: readonly Run[]): Run<SharedTable>[] {
 }
 
 export async function runJob(job: Job, environment: JobEnvironment): Promise<JobResult> {
-  const { bottomBytes, dir, tableBytes, tuning } = job;
+  const { dir, tableBytes, tuning } = job;
   const descriptors = new DescriptorCache(environment.fs, FILES_MAX);
   const open = (runs: readonly Run<SharedTable>[]): Run[] => {
     return mapTables(runs, ({ index, info }) => new Table(dir, info, descriptors, index));
   };
-  const common = { environment, dir, tuning, tableBytes, older: open(job.older), bottomBytes };
+  const common = { environment, dir, tuning, tableBytes, older: open(job.older) };
   try {
     if (job.kind === 'flush') {
       const { compresses, isEmbedded, ranges } = job;
@@ -152,7 +151,7 @@ async function merge(job: MergeJob, inputs: readonly Run[], options: BuildOption
 
 /** The first large slice from `position` on that no other input overlaps, and that therefore needs no rewrite. */
 function nextKeptSlice(inputs: readonly Run[], position: string, options: BuildOptions): Slice | null {
-  const isOldest = options.older.length === 0 && options.bottomBytes === null;
+  const isOldest = options.older.length === 0;
   const bytesMin = ({ info }: Table): number =>
     Math.max(KEPT_SIZE_MIN * options.tableBytes, KEPT_SHARE_MIN * info.dataBytes);
   const isCandidate = ({ bytes, table }: Slice): boolean => {

@@ -25,7 +25,7 @@ export interface Manifest {
   /** Null until the first checkpoint. */
   readonly mark: CheckpointMark | null;
   readonly runs: readonly Run<TableInfo>[];
-  /** True while the bottom layer has not been migrated. */
+  /** True while an LMDB file lies below the runs, and has not been copied (legacy-lmdb/DESIGN.md). */
   readonly hasBottom: boolean;
 }
 

@@ -26,15 +26,15 @@ export interface RunHostOptions {
   readonly scheduler?: Scheduler | undefined;
   /**
    * Where flushes and merges run. `thread` needs the real file system. `inline` runs them in steps on the calling
-   * thread, uses only `fs` and `scheduler`, and is deterministic. `none` is `inline` without merges and migration,
+   * thread, uses only `fs` and `scheduler`, and is deterministic. `none` is `inline` without merges,
    * for tools that work on a stopped directory.
    */
   readonly jobs: 'thread' | 'inline' | 'none';
   readonly tuning?: Partial<RunTuning> | undefined;
   /** Maximum number of open table files; at least 32 are allowed. */
   readonly filesMax?: number | undefined;
-  /** Whether large values are compressed; asked at each write. */
-  readonly compresses?: (() => boolean) | undefined;
+  /** Whether large values are compressed. */
+  readonly compresses?: boolean | undefined;
   /** The disk space that a merge may take. Only one that frees space may use the headroom kept for that purpose. */
   readonly freeBytes?: ((usesHeadroom: boolean) => number) | undefined;
   /** True while the disk is so full that merges must free even small amounts of garbage; asked after each write. */

@@ -29,7 +29,7 @@ import { FileSpool } from './spool.js';
 import type { RunGauges } from './stats.js';
 import type { Table } from './table.js';
 import { manifestOf, VersionSet } from './version-set.js';
-import type { BottomLayer, Pair, Version } from './version.js';
+import type { Pair, Version } from './version.js';
 import { LIMITS } from '../../base/limits.js';
 import type { Loan } from '../../kv/records.js';
 
@@ -49,20 +49,16 @@ export class RunStore implements CheckpointStore {
   #isClosed = false;
 
   /**
-   * Opens the store in `dir`, reading only its manifest. `base` is a checkpoint of an older format in the same place, which
-   * is migrated in the background, or the trunk of a branch. Throws checkpoint_corrupt, data_dir_newer or a system error.
+   * Opens the store in `dir`, reading only its manifest. With a `trunk`, the store is a branch of that one.
+   * Throws checkpoint_corrupt, data_dir_newer or a system error.
    */
-  constructor(host: RunHost, dir: string, base: BottomLayer | VersionSet | null = null) {
+  constructor(host: RunHost, dir: string, trunk: VersionSet | null = null) {
     this.#host = host;
     this.#dir = dir;
-    this.#versions = new VersionSet(host, dir, base);
+    this.#versions = new VersionSet(host, dir, trunk);
     this.#compactor = new Compactor(this.#versions);
     if (this.#versions.inherited === null) host.stores.add(this);
     this.#compactor.start();
-  }
-
-  static exists(fs: FileSystem, dir: string): boolean {
-    return new StoreDirectory(fs, dir).exists;
   }
 
   /** Deletes the files of a closed store, and keeps the directory. */
@@ -163,9 +159,8 @@ export class RunStore implements CheckpointStore {
       this.#compactor.absorbed = absorbed;
       await this.#flushAll(changes[Symbol.iterator](), dropped, absorbed, written);
       versions.throwIfStopped();
-      await versions.commit(({ bottom, runs }) => ({
+      await versions.commit(({ runs }) => ({
         mark,
-        bottom,
         runs: [...written, ...runs.filter((run) => run !== absorbed)],
       }));
     } catch (error) {
@@ -195,7 +190,6 @@ export class RunStore implements CheckpointStore {
       const run = await flushBatch(versions, batch, {
         ranges,
         older: [...written, ...committed],
-        bottomBytes: version.bottom?.bytes ?? null,
         storeBytes: [...tablesOf(written)].reduce((sum, { bytes }) => sum + bytes, version.bytes),
         mayEmbed: isFirst && !hasMore,
       });
@@ -228,7 +222,7 @@ export class RunStore implements CheckpointStore {
     this.#compactor.urge();
   }
 
-  /** Resolves when no merge or migration is running, and none is due or can run now. */
+  /** Resolves when no merge is running, and none is due or can run now. */
   compacted(): Promise<void> {
     return this.#compactor.idle();
   }
@@ -236,7 +230,7 @@ export class RunStore implements CheckpointStore {
   openSnapshot(format: SnapshotFormat = 'pairs'): SnapshotSource {
     const mark = assertDefined(this.mark, 'there is a checkpoint to stream');
     const version = this.#pin();
-    const runs = format === 'runs' && version.bottom === null ? this.#streamRuns(mark, version) : null;
+    const runs = format === 'runs' ? this.#streamRuns(mark, version) : null;
     const source = runs ?? this.#streamPairs(mark, version);
     const { chunkBytesMax } = this.#host.tuning;
     const next = (maxBytes: number): Uint8Array | null => {
@@ -305,9 +299,9 @@ export class RunStore implements CheckpointStore {
     try {
       await branch.#compactor.close();
       this.#versions.throwIfStopped();
-      const { bottom, mark, runs } = branch.#versions.current;
+      const { mark, runs } = branch.#versions.current;
       // New identities void the running merges, some of whose inputs the branch may lack.
-      await this.#versions.commit(() => ({ mark, bottom, runs: runs.map((run) => [...run]) }));
+      await this.#versions.commit(() => ({ mark, runs: runs.map((run) => [...run]) }));
     } catch (error) {
       throw storageError(this.#dir, error);
     } finally {
@@ -344,7 +338,7 @@ export class RunStore implements CheckpointStore {
     this.#incoming = null;
     try {
       const { mark, runs } = await incoming.finish();
-      await this.#versions.commit(() => ({ mark, runs: this.#versions.open(runs), bottom: null }));
+      await this.#versions.commit(() => ({ mark, runs: this.#versions.open(runs) }));
       return mark;
     } catch (error) {
       await incoming.discard();
@@ -368,7 +362,7 @@ export class RunStore implements CheckpointStore {
     await this.#compactor.close();
     await this.#work; // A rewrite of the manifest may have begun before the store was stopped.
     this.#host.stores.delete(this);
-    await this.#versions.close();
+    this.#versions.close();
   }
 
   #begin(): void {

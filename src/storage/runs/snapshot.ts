@@ -133,7 +133,7 @@ export class IncomingSnapshot {
       const { directory, host } = this.#versions;
       const { tuning } = host;
       const id = directory.takeIds(1);
-      const compresses = host.options.compresses?.() === true;
+      const compresses = host.options.compresses === true;
       const imageBytesMax = this.#slices.length === 0 ? tuning.embeddedBytes : -1;
       this.#tableBytes = tableBytesFor(
         tuning,

@@ -37,8 +37,6 @@ export interface BuildOptions {
   readonly isEmbedded: boolean;
   /** The runs below the table's run. */
   readonly older: readonly Run[];
-  /** Size of the bottom layer below these runs, which a job cannot read; null if there is none. */
-  readonly bottomBytes: number | null;
   /** Returns at least those range tombstones of the input that reach into [start, end). */
   rangesIn(start: string, end: string): Iterable<Span>;
 }
@@ -86,12 +84,12 @@ export class TableBuilder {
   readonly #tombstones: KeySample;
 
   constructor(options: BuildOptions, id: number) {
-    const { bottomBytes, compresses, dir, environment, isEmbedded, older, tuning } = options;
+    const { compresses, dir, environment, isEmbedded, older, tuning } = options;
     this.#options = options;
     this.#output = new OutputFile(environment.fs, tablePath(dir, id));
     const imageBytesMax = isEmbedded ? Number.POSITIVE_INFINITY : -1;
     this.#writer = new TableWriter({ id, tuning, compresses, output: this.#output, imageBytesMax });
-    this.#isOldest = older.length === 0 && bottomBytes === null;
+    this.#isOldest = older.length === 0;
     this.#values = new KeySample(id);
     this.#tombstones = new KeySample(id);
     this.#coalescer = new TombstoneCoalescer(older, tuning.adjacentTombstones, (key) => {
@@ -123,7 +121,7 @@ export class TableBuilder {
       const slice = this.#writer.finish(ranges);
       if (slice === null) return { slice, next };
       await this.#sync(1);
-      const hiddenBytes = await this.#hiddenBytes(slice.table, ranges);
+      const hiddenBytes = await this.#hiddenBytes(ranges);
       return { slice: { ...slice, table: { ...slice.table, hiddenBytes } }, next };
     } finally {
       this.#coalescer.close();
@@ -132,7 +130,7 @@ export class TableBuilder {
   }
 
   #step(source: RecordSource): number {
-    const { bottomBytes, tableBytes, tuning } = this.#options;
+    const { tableBytes, tuning } = this.#options;
     const writer = this.#writer;
     let workBytes = 0;
     while (source.record !== null && workBytes < tuning.stepBytes && writer.bytes < tableBytes) {
@@ -142,8 +140,7 @@ export class TableBuilder {
         this.#coalescer.flush();
         this.#values.add(record);
         writer.add(record);
-      } else if (bottomBytes !== null) writer.add(record);
-      else if (!this.#isOldest) this.#coalescer.add(record.key);
+      } else if (!this.#isOldest) this.#coalescer.add(record.key);
       source.advance();
     }
     return workBytes;
@@ -154,10 +151,8 @@ export class TableBuilder {
     if (file !== null) await this.#options.environment.sync(file);
   }
 
-  async #hiddenBytes({ dataBytes, tombstoneBytes }: TableInfo, ranges: readonly Span[]): Promise<number> {
-    const { bottomBytes, environment, older, tuning } = this.#options;
-    // Assuming the worst of an unreadable layer costs at most one needless merge after its migration.
-    if (bottomBytes !== null) return tombstoneBytes > 0 ? bottomBytes : dataBytes;
+  async #hiddenBytes(ranges: readonly Span[]): Promise<number> {
+    const { environment, older, tuning } = this.#options;
     let bytes = this.#values.bytesIn(older) + this.#tombstones.bytesIn(older);
     let workBytes = 0;
     for (const range of ranges) {

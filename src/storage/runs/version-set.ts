@@ -10,10 +10,10 @@ import type { Manifest } from './manifest.js';
 import type { RunHost } from './run-host.js';
 import { mapTables, type Run } from './run.js';
 import { Table, tablePath, type TableInfo } from './table.js';
-import { Version, type BottomLayer, type VersionContent } from './version.js';
+import { Version, type VersionContent } from './version.js';
 
-export function manifestOf({ bottom, mark, runs }: VersionContent): Manifest {
-  return { mark, runs: mapTables(runs, ({ info }) => info), hasBottom: bottom !== null };
+export function manifestOf({ mark, runs }: VersionContent): Manifest {
+  return { mark, runs: mapTables(runs, ({ info }) => info), hasBottom: false };
 }
 
 /** The versions of one store: commits new ones, and deletes the files that no version needs any more. */
@@ -35,37 +35,31 @@ export class VersionSet {
   /** For a branch, the versions of its store; otherwise null. */
   readonly #trunk: VersionSet | null = null;
   readonly #branches = new Set<VersionSet>();
-  /** The bottom layer until it is removed. */
-  #bottom: BottomLayer | null = null;
-  #removingBottom: Promise<void> | null = null;
   #isClosed = false;
   readonly #report = (error: unknown): void => {
     if (isCorrupt(error) && !this.#isClosed) this.host.options.onDamaged?.(this.directory.path, error, 'read');
   };
 
-  /** With a VersionSet as `base`, this is a branch, whose commits stay in memory. */
-  constructor(host: RunHost, dir: string, base: BottomLayer | VersionSet | null) {
+  /** With a `trunk`, this is a branch, whose commits stay in memory. */
+  constructor(host: RunHost, dir: string, trunk: VersionSet | null) {
     this.host = host;
-    if (base instanceof VersionSet) {
-      this.directory = base.directory;
-      this.current = new Version(base.current);
-      this.inherited = base.current.runs;
-      this.#tables = base.#tables;
-      this.#trunk = base;
-      base.#branches.add(this);
+    if (trunk !== null) {
+      this.directory = trunk.directory;
+      this.current = new Version(trunk.current);
+      this.inherited = trunk.current.runs;
+      this.#tables = trunk.#tables;
+      this.#trunk = trunk;
+      trunk.#branches.add(this);
       return;
     }
-    const bottom = base;
     this.#tables = new Map();
     this.directory = new StoreDirectory(host.fs, dir);
-    this.#bottom = bottom;
     host.fs.makeDirSync(dirname(dir)); // Surfaces a permission error at startup, not at the first checkpoint.
-    const manifest = this.directory.recover() ?? { mark: bottom?.mark ?? null, runs: [], hasBottom: bottom !== null };
-    if (manifest.hasBottom && bottom === null) {
+    const { hasBottom = false, mark = null, runs = [] } = this.directory.recover() ?? {};
+    if (hasBottom) {
       throw new KvorumError('checkpoint_corrupt', `${dir}: the checkpoint file that is being migrated is missing`);
     }
-    const { hasBottom, mark, runs } = manifest;
-    this.current = new Version({ mark, runs: this.open(runs), bottom: hasBottom ? bottom : null });
+    this.current = new Version({ mark, runs: this.open(runs) });
     this.#adoptCurrent();
   }
 
@@ -189,15 +183,13 @@ export class VersionSet {
   }
 
   /** Closes all files, ignoring pins. No commit or job may be running. */
-  async close(): Promise<void> {
+  close(): void {
     this.#retired.clear();
     if (this.#trunk !== null) this.#trunk.#branches.delete(this);
     this.#sweep();
     this.#isClosed = true;
     if (this.#trunk !== null) return;
     for (const table of this.#tables.values()) table.release();
-    await this.#removingBottom;
-    await this.#bottom?.close();
   }
 
   #sweep(): void {
@@ -209,10 +201,6 @@ export class VersionSet {
       this.#tables.delete(id);
       this.#delete(table);
     }
-    const bottom = this.#bottom;
-    if (bottom === null || versions.some((version) => version.bottom !== null)) return;
-    this.#bottom = null;
-    this.#removingBottom = bottom.remove().catch(() => undefined); // The next startup tries again.
   }
 
   #delete(table: Table): void {

@@ -28,7 +28,7 @@ export interface DirectoryExport extends JsonExport {
 
 export async function exportDirectory(dir: string, options: DirectoryExport): Promise<void> {
   const { findings, keyspace, progress } = options;
-  const stopped = await StoppedDirectory.open(dir);
+  const stopped = await StoppedDirectory.read(dir);
   try {
     const groups = stopped.groups.filter((group) => keyspace === undefined || group.keyspace === keyspace);
     if (groups.length === 0 && keyspace !== undefined) {

@@ -1,13 +1,11 @@
-import { join } from 'node:path';
 import t from 'tap';
 import { logIndex, term } from '../../../src/base/brand.js';
 import { KvorumError } from '../../../src/base/errors/error.js';
-import { systemError } from '../../../src/storage/legacy-lmdb/system-error.js';
-import { LmdbCheckpoint } from '../../../src/storage/legacy-lmdb/lmdb-checkpoint.js';
 import { isDiskFull, isMachineCode, withMachineCause } from '../../../src/storage/machine-failure.js';
 import { nodeFileSystem } from '../../../src/storage/node-file-system.js';
+import { RunHost, RunStore } from '../../../src/storage/runs/index.js';
 import { formedBy } from '../../fixtures/membership.js';
-import { containing, exactly } from '../../fixtures/patterns.js';
+import { containing } from '../../fixtures/patterns.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 
 function refused(code: string, syscall = 'open'): Error {
@@ -45,22 +43,13 @@ t.test('everything else stays what it is', async (t) => {
   t.equal(withMachineCause(port), port, 'a port below 1024 is no matter of the disk');
 });
 
-t.test("LMDB's numbers get their names; its own errors stay", async (t) => {
-  const dir = testDirectory(t);
-  const lmdb = (code: number) => Object.assign(new Error('said by LMDB'), { code });
-  t.matchStrict(systemError(join(dir, 'gen-1.mdb'), lmdb(28)), { code: exactly('ENOSPC'), message: /said by LMDB/ });
-  t.hasStrict(systemError(dir, lmdb(5)), { code: 'EIO' }, 'there is room: the disk is to blame');
-  const own = lmdb(-30_796);
-  t.equal(systemError(dir, own), own);
-});
-
 t.test('a full disk after the rename of a checkpoint has its cure, but is not waited out', async (t) => {
   const fs = Object.create(nodeFileSystem) as typeof nodeFileSystem;
   fs.renameSync = (from, to) => {
     nodeFileSystem.renameSync(from, to);
     fs.syncDir = (_dir, done) => done(refused('ENOSPC', 'fsync'));
   };
-  const store = new LmdbCheckpoint(fs, testDirectory(t));
+  const store = new RunStore(new RunHost({ fs, jobs: 'none' }), testDirectory(t));
   const mark = { index: logIndex(1), term: term(1), membership: formedBy('n1'), meta: Buffer.alloc(0) };
   const error = (await store.write(mark, []).catch((failure: unknown) => failure)) as KvorumError;
   t.strictSame([isDiskFull(error), withMachineCause(error).code], [false, 'disk_full']);

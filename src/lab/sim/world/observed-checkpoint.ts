@@ -129,11 +129,11 @@ export class ObservedCheckpoint implements CheckpointStore {
   }
 
   openSpool(): Spool {
-    return assertDefined(this.#store.openSpool?.(), 'a simulated store has spools');
+    return this.#store.openSpool();
   }
 
   openBranch(): CheckpointBranch {
-    const branch = assertDefined(this.#store.openBranch?.(), 'a simulated store has branches');
+    const branch = this.#store.openBranch();
     const promote = branch.promote.bind(branch);
     branch.promote = async (): Promise<void> => {
       await promote();

@@ -1,10 +1,18 @@
 import { join } from 'node:path';
 import { parseGroupId, parseOriginLog, replicaId, type GroupId, type ReplicaId } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
-import { CheckpointDirectory, groupsWithCheckpoints } from '../../../storage/checkpoint-directory.js';
-import { DATA_DIR } from '../../../storage/disk-storage.js';
-import type { DirectoryLock, FileSystem } from '../../../storage/file-system.js';
-import { allowsRuns, checkFormat, readIdentity, type IdentityFile } from '../../../storage/identity.js';
+import { CheckpointDirectory, groupsWithCheckpoints, lmdbDirectories } from '../../../storage/checkpoint-directory.js';
+import { DATA_DIR, lockDataDirectory } from '../../../storage/data-directory.js';
+import { spaceLeft } from '../../../storage/disk-limits.js';
+import type { FileSystem } from '../../../storage/file-system.js';
+import {
+  allowsRuns,
+  checkFormat,
+  readIdentity,
+  withRunsFormat,
+  writeIdentity,
+  type IdentityFile,
+} from '../../../storage/identity.js';
 import { nodeFileSystem } from '../../../storage/node-file-system.js';
 import type { CheckpointMark, CheckpointStore, RecoveredGroup } from '../../../storage/storage.js';
 import { replayLog, type Replay } from '../../../storage/wal/replay.js';
@@ -29,30 +37,59 @@ export class StoppedDirectory {
   readonly identity: IdentityFile;
   readonly replay: Replay;
   readonly groups: readonly StoppedGroup[];
-  readonly #lock: DirectoryLock;
+  readonly #release: () => void;
   readonly #checkpoints: CheckpointDirectory;
   readonly #stores: Map<GroupId, CheckpointStore>;
 
   /**
-   * Locks and opens the directory. Throws usage, data_dir_locked, data_dir_mismatch, data_dir_newer, log_corrupt or
-   * checkpoint_corrupt, and then leaves nothing open.
+   * Locks and opens the directory for a change, and migrates its LMDB checkpoints. Throws usage, data_dir_locked,
+   * data_dir_mismatch, data_dir_newer, log_corrupt, checkpoint_corrupt or storage_failed, and then leaves nothing open.
    */
-  static async open(dir: string, fs: FileSystem = nodeFileSystem): Promise<StoppedDirectory> {
+  static open(dir: string, fs: FileSystem = nodeFileSystem): Promise<StoppedDirectory> {
+    return StoppedDirectory.#lock(dir, fs, 'change');
+  }
+
+  /** Like `open`, for reads alone. LMDB checkpoints are copied to a temporary directory, so their release can go on with them. */
+  static read(dir: string): Promise<StoppedDirectory> {
+    return StoppedDirectory.#lock(dir, nodeFileSystem, 'read');
+  }
+
+  static async #lock(dir: string, fs: FileSystem, purpose: 'change' | 'read'): Promise<StoppedDirectory> {
     if (!fs.existsSync(join(dir, DATA_DIR.log))) {
       throw new KvorumError(
         'usage',
         `${dir} is not the data directory of a replica: it has no directory '${DATA_DIR.log}'`,
       );
     }
-    const lock = fs.lockSync(join(dir, DATA_DIR.lock));
+    const lock = await lockDataDirectory(fs, dir);
     const opened = new Map<GroupId, CheckpointStore>();
+    const own = join(dir, DATA_DIR.checkpoint);
+    let checkpointDir = own;
+    const release = (): void => {
+      lock.release();
+      if (checkpointDir !== own) fs.removeDirSync(checkpointDir);
+      if (fs === nodeFileSystem) returnToOwner(dir);
+    };
     try {
-      const identity = identityOf(fs, dir);
-      return new StoppedDirectory({ fs, dir }, identity, lock, await openCheckpoints(fs, dir, identity), opened);
+      let identity = identityOf(fs, dir);
+      if (purpose === 'read' && lmdbDirectories(fs, own).length > 0) {
+        checkpointDir = (await import('../../../storage/legacy-lmdb/linked-copy.js')).linkCheckpoints(own);
+      }
+      // No background work: nothing is compacted.
+      const checkpoints = new CheckpointDirectory({ fs, dir: checkpointDir, jobs: 'none', compresses: true });
+      await checkpoints.migrate({
+        freeBytes: () => spaceLeft(checkpointDir)?.freeBytes ?? 0,
+        onBegin: () => {
+          if (purpose === 'read' || allowsRuns(identity)) return;
+          identity = withRunsFormat(identity);
+          writeIdentity(fs, dir, identity);
+        },
+        logger: () => undefined,
+      });
+      return new StoppedDirectory({ fs, dir }, identity, release, checkpoints, opened);
     } catch (error) {
       for (const store of opened.values()) await store.close();
-      lock.release();
-      if (fs === nodeFileSystem) returnToOwner(dir);
+      release();
       throw error;
     }
   }
@@ -60,13 +97,13 @@ export class StoppedDirectory {
   private constructor(
     { dir, fs }: { readonly fs: FileSystem; readonly dir: string },
     identity: IdentityFile,
-    lock: DirectoryLock,
+    release: () => void,
     checkpoints: CheckpointDirectory,
     stores: Map<GroupId, CheckpointStore>,
   ) {
     this.fs = fs;
     this.dir = dir;
-    this.#lock = lock;
+    this.#release = release;
     this.#checkpoints = checkpoints;
     this.#stores = stores;
     this.identity = identity;
@@ -122,8 +159,7 @@ export class StoppedDirectory {
       for (const store of this.#stores.values()) await store.close();
       await this.#checkpoints.close();
     } finally {
-      this.#lock.release();
-      if (this.fs === nodeFileSystem) returnToOwner(this.dir);
+      this.#release();
     }
   }
 }
@@ -138,18 +174,6 @@ function identityOf(fs: FileSystem, dir: string): IdentityFile {
   }
   checkFormat(dir, identity);
   return identity;
-}
-
-/** Opens the checkpoints without background work: nothing is compacted or migrated. */
-function openCheckpoints(fs: FileSystem, dir: string, identity: IdentityFile): Promise<CheckpointDirectory> {
-  return CheckpointDirectory.open({
-    fs,
-    dir: join(dir, DATA_DIR.checkpoint),
-    allowsRuns: allowsRuns(identity),
-    jobs: 'none',
-    logger: () => undefined,
-    onFailed: () => undefined, // A failed write also rejects.
-  });
 }
 
 /**

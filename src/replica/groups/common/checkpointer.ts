@@ -7,7 +7,6 @@ import { isDiskFull } from '../../../storage/machine-failure.js';
 import type { CheckpointChange, CheckpointMark, KeyRange, LogRecord } from '../../../storage/storage.js';
 import { LogRetention, type LogPosition, type LogRetentionOptions, type ReclaimOrder } from './log-retention.js';
 import type { Flushable } from './memtable-budget.js';
-import { LongKeyError } from '../../../storage/legacy-lmdb/long-keys.js';
 
 /** The interval at which a group checks whether it blocks log compaction. A fast disk writes 20 MiB in this time. */
 const CHECK_MS = 100;
@@ -455,12 +454,11 @@ export class Checkpointer implements Flushable {
 
   /**
    * Counts a failed checkpoint, and returns true if it may be repeated after a pause. The last checkpoint and the log
-   * after it are intact, so nothing is lost by waiting for disk space, or for a migration.
+   * after it are intact, so nothing is lost by waiting for disk space.
    */
   #pausesAfter(error: unknown): boolean {
     this.#options.stats.checkpointsFailed++;
-    const isTemporary = isDiskFull(error) || error instanceof LongKeyError;
-    if (!isTemporary || this.#options.member.log.failed !== null) return false;
+    if (!isDiskFull(error) || this.#options.member.log.failed !== null) return false;
     this.#pause = { untilMs: this.#nowMs + FULL_PAUSE_MS, reliefs: this.#options.member.disks?.space.reliefs };
     return true;
   }

@@ -56,7 +56,7 @@ export class FullSyncJoin {
 
   constructor(options: FullSyncJoinOptions) {
     this.#options = options;
-    this.#backlog = assertDefined(options.member.store.openSpool?.(), 'the store of a member has spools');
+    this.#backlog = options.member.store.openSpool();
   }
 
   /** True while new batches must wait, or the replay would never end. */
@@ -102,7 +102,7 @@ export class FullSyncJoin {
       this.phase = 'joining';
       // The sender has left out what the memtable held at the request, so the branch needs that before the join.
       if (kv.vector.size > 0) await this.#locked(() => checkpointer.write());
-      store = assertDefined(member.store.openBranch?.(), 'the store of a member has branches');
+      store = member.store.openBranch();
       const branch = { store, kv: kv.branch(store, store.mark?.meta ?? null) };
       branch.kv.merged.onProgress = kv.merged.onProgress;
       await this.#inSlices(branch, branch.kv.join(this.#pieces(), end));

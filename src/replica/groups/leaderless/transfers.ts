@@ -25,7 +25,6 @@ import { UNKNOWN_MEMBERSHIP } from '../../../engines/raft/membership.js';
 import { DottedKv } from '../../../kv/dotted/index.js';
 import type { ItemSource } from '../../../kv/dotted/types.js';
 import { NO_RECORDS } from '../../../kv/merged/scratch.js';
-import { LongKeyError } from '../../../storage/legacy-lmdb/long-keys.js';
 import { isDiskFull } from '../../../storage/machine-failure.js';
 import type { CheckpointMark, Spool } from '../../../storage/storage.js';
 import { isDamage } from '../../damage-errors.js';
@@ -88,7 +87,7 @@ export class Transfers extends StateTransfers {
     });
     this.receiver = new FullSyncReceiver({
       ...shared,
-      openSpool: () => assertDefined(member.store.openSpool?.(), 'the store of a member has spools'),
+      openSpool: () => member.store.openSpool(),
       room: this.room,
       checkRoom: (bytes, totalBytes) => this.#checkRoom(bytes, totalBytes),
       have: () => dotsOf(kv.vector),
@@ -298,7 +297,7 @@ export class Transfers extends StateTransfers {
 /** True for a failure that ends only the full sync. A store reports its own damage. */
 function isRepeatable(error: unknown): boolean {
   if (isKvorumError(error) && error.code === 'disk_full') return true;
-  return isDiskFull(error) || isDamage(error) || error instanceof LongKeyError;
+  return isDiskFull(error) || isDamage(error);
 }
 
 function vectorOf(ends: readonly Dot[]): Vector {

@@ -1,6 +1,6 @@
 import { spawn, spawnSync, type ChildProcess } from 'node:child_process';
 import { chmodSync, mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { dirname, join } from 'node:path';
 import { Worker } from 'node:worker_threads';
 import t, { type Test } from 'tap';
 import { takeProcessLock } from '../../../../src/storage/lock/process-lock.js';
@@ -9,13 +9,15 @@ import { exactly } from '../../../fixtures/patterns.js';
 import { testDirectory } from '../../../fixtures/test-directory.js';
 
 const MODULE = JSON.stringify(new URL('../../../../src/storage/node-file-system.js', import.meta.url).href);
+const DATA_DIRECTORY = JSON.stringify(new URL('../../../../src/storage/data-directory.js', import.meta.url).href);
 
 /** Says `held` or the reason why not, and keeps the lock until its input ends. */
 const HOLDER = `
   const { nodeFileSystem } = await import(${MODULE});
+  const { lockDataDirectory } = await import(${DATA_DIRECTORY});
   let lock = null;
   try {
-    lock = nodeFileSystem.lockSync(process.argv[1]);
+    lock = await lockDataDirectory(nodeFileSystem, process.argv[1].replace(/.LOCK$/, ''));
     console.log('held');
   } catch (error) {
     console.log(error.code + ' ' + error.message);
@@ -58,6 +60,13 @@ function lockFile(t: Test): string {
   return join(testDirectory(t), 'LOCK');
 }
 
+/** The lock file of a directory that 0.1 can open. */
+function oldLockFile(t: Test): string {
+  const dir = testDirectory(t);
+  writeFileSync(join(dir, 'IDENTITY'), JSON.stringify({ formatVersion: 1, cluster: 'test', replica: 'n1' }));
+  return join(dir, 'LOCK');
+}
+
 for (const container of canUnshare ? [false, true] : [false]) {
   const where = container ? 'in two containers, each process 1' : 'on one host';
   t.test(`without flock(1), ${where}: held once, and free after kill -9`, async (t) => {
@@ -92,7 +101,7 @@ async function killed(holder: Holder): Promise<Holder> {
 }
 
 t.test('a running process is no holder because a file left behind names it', async (t) => {
-  const path = lockFile(t);
+  const path = oldLockFile(t);
   writeFileSync(path, `${process.ppid}\n`);
   for (const searchPath of [process.env['PATH'] ?? '', '/nowhere']) {
     t.equal((await hold(path, { searchPath }).then(killed)).said, 'held');
@@ -100,7 +109,7 @@ t.test('a running process is no holder because a file left behind names it', asy
 });
 
 t.test('a version that wrote its process id and kept the file open holds it', async (t) => {
-  const path = lockFile(t);
+  const path = oldLockFile(t);
   const script = `
     const fd = require('node:fs').openSync(process.argv[1], 'a+');
     require('node:fs').writeSync(fd, process.pid + '\\n');
@@ -117,13 +126,25 @@ t.test('a version that wrote its process id and kept the file open holds it', as
   t.equal((await hold(path, { searchPath: '/nowhere' }).then(killed)).said, 'held');
 });
 
+t.test('in a directory that 0.1 can open, its lock and this one exclude each other', async (t) => {
+  const path = oldLockFile(t);
+  const older = spawn('flock', ['-x', path, '-c', 'echo locked; cat'], { stdio: ['pipe', 'pipe', 'inherit'] });
+  await new Promise((resolve) => older.stdout.once('data', resolve));
+  t.matchStrict((await hold(path).then(killed)).said, /^data_dir_locked .*held by another process$/);
+  older.stdin.end();
+  await new Promise((resolve) => older.once('exit', resolve));
+  const holder = await hold(path);
+  t.strictSame([holder.said, spawnSync('flock', ['-xn', path, 'true']).status], ['held', 1]);
+  await kill(holder);
+});
+
 t.test('when locking fails that is reported, and no process is named', async (t) => {
-  const dir = testDirectory(t);
-  const programs = join(dir, 'bin');
+  const path = oldLockFile(t);
+  const programs = join(dirname(path), 'bin');
   mkdirSync(programs);
   writeFileSync(join(programs, 'flock'), '#!/bin/sh\necho "flock: 3: No locks available" >&2\nexit 71\n');
   chmodSync(join(programs, 'flock'), 0o755);
-  const { said } = await hold(join(dir, 'LOCK'), { searchPath: `${programs}:/bin:/usr/bin` }).then(killed);
+  const { said } = await hold(path, { searchPath: `${programs}:/bin:/usr/bin` }).then(killed);
   t.matchStrict(said, /^storage_failed .*cannot be locked.*status 71: flock: 3: No locks available/);
   t.notMatch(said, /held by/);
 });

@@ -20,7 +20,7 @@ const KEYS = Array.from({ length: 40 }, (_, at) => keyAt(at));
 /** A store of several runs with compressed values, point and range tombstones, and an embedded table. */
 async function createDisk(): Promise<SimulatedFileSystem> {
   const fs = new SimulatedFileSystem();
-  const { store } = openStore(fs, { jobs: 'none', compresses: () => true });
+  const { store } = openStore(fs, { jobs: 'none', compresses: true });
   const puts = (step: number): CheckpointChange[] => {
     return KEYS.filter((_, at) => at % step === 0).map((key, at) => [
       key,

@@ -2,13 +2,7 @@ import type { Prng } from '../../../../src/base/prng.js';
 import type { Scheduler } from '../../../../src/base/scheduler.js';
 import type { File, OpenMode } from '../../../../src/storage/file-system.js';
 import { SimulatedFileSystem } from '../../../../src/storage/memory/simulated-file-system.js';
-import {
-  RunHost,
-  RunStore,
-  TINY_TUNING,
-  type BottomLayer,
-  type RunHostOptions,
-} from '../../../../src/storage/runs/index.js';
+import { RunHost, RunStore, TINY_TUNING, type RunHostOptions } from '../../../../src/storage/runs/index.js';
 import type {
   CheckpointChange,
   CheckpointReader,
@@ -17,8 +11,6 @@ import type {
   SnapshotSource,
   CheckpointStore,
 } from '../../../../src/storage/storage.js';
-import { MemoryCheckpoint } from '../../../../src/storage/memory/memory-checkpoint.js';
-import { markAt } from '../../../contract/storage-fixture.js';
 
 export const DIR = '/data/group';
 
@@ -75,11 +67,7 @@ export interface Opened {
   readonly failures: Error[];
 }
 
-export function openStore(
-  fs: SimulatedFileSystem,
-  options: Partial<RunHostOptions> = {},
-  bottom: BottomLayer | null = null,
-): Opened {
+export function openStore(fs: SimulatedFileSystem, options: Partial<RunHostOptions> = {}): Opened {
   const scheduler = new TestScheduler();
   const failures: Error[] = [];
   const host = new RunHost({
@@ -91,7 +79,7 @@ export function openStore(
     onDamaged: (_dir, error, foundBy) => void (foundBy === 'compaction' && failures.push(error)),
     ...options,
   });
-  return { host, scheduler, failures, store: new RunStore(host, DIR, bottom) };
+  return { host, scheduler, failures, store: new RunStore(host, DIR) };
 }
 
 export function keyAt(number: number): string {
@@ -188,31 +176,4 @@ export function drawWrite(prng: Prng): Write {
   );
   const dropped = Array.from({ length: prng.between(0, 5) === 0 ? prng.between(1, 3) : 0 }, () => drawRange(prng));
   return { changes, dropped };
-}
-
-export interface TestBottom extends BottomLayer {
-  isRemoved: boolean;
-}
-
-/** A bottom layer with the given pairs and the mark 1, which refuses reads once it is removed. */
-export async function bottomWith(changes: readonly CheckpointChange[]): Promise<TestBottom> {
-  const tree = new MemoryCheckpoint();
-  await tree.write(markAt(1), changes);
-  const open = (): MemoryCheckpoint => {
-    if (bottom.isRemoved) throw new Error('a removed bottom layer was read');
-    return tree;
-  };
-  const bottom: TestBottom = {
-    mark: tree.mark,
-    bytes: tree.bytes,
-    isRemoved: false,
-    get: (key) => open().get(key),
-    has: (key) => open().has(key),
-    *range(start, end, isReverse) {
-      for (const pair of open().range(start, end, isReverse)) yield open() && pair;
-    },
-    close: async () => undefined,
-    remove: async () => void (bottom.isRemoved = true),
-  };
-  return bottom;
 }

@@ -6,7 +6,6 @@ import { RunStore, TINY_TUNING } from '../../../../src/storage/runs/index.js';
 import { markAt } from '../../../contract/storage-fixture.js';
 import { effort, FIRST_SEED, IS_LONG } from '../../../fixtures/effort.js';
 import {
-  bottomWith,
   contentOf,
   CountingDisk,
   DIR,
@@ -19,7 +18,6 @@ import {
   Model,
   openStore,
   text,
-  type Write,
 } from './fixture.js';
 
 function compare(store: RunStore, model: Model, prng: Prng): void {
@@ -39,16 +37,10 @@ function compare(store: RunStore, model: Model, prng: Prng): void {
   }
 }
 
-function firstPairs(): Write {
-  return { changes: Array.from({ length: 200 }, (_, at) => [keyAt(at), Buffer.from(`bottom ${at}`)]), dropped: [] };
-}
-
 async function runHistory(seed: number): Promise<void> {
   const prng = createPrng(seed);
   const fs = new CountingDisk();
   const model = new Model();
-  const bottom = seed % 3 === 0 ? await bottomWith(firstPairs().changes) : null;
-  if (bottom !== null) model.apply(firstPairs());
   const tuning = {
     ...TINY_TUNING,
     fanIn: prng.between(2, 5),
@@ -56,13 +48,9 @@ async function runHistory(seed: number): Promise<void> {
     adjacentTombstones: prng.between(1, 4),
   };
   const open = (jobs: 'inline' | 'none'): ReturnType<typeof openStore> => {
-    return openStore(
-      fs,
-      { jobs, tuning, compresses: () => seed % 2 === 0 },
-      bottom?.isRemoved === false ? bottom : null,
-    );
+    return openStore(fs, { jobs, tuning, compresses: seed % 2 === 0 });
   };
-  let { failures, host, store } = open(bottom === null ? 'inline' : 'none');
+  let { failures, host, store } = open('inline');
   let scan: { readonly pairs: Iterator<readonly [string, Uint8Array]>; readonly expected: string[] } | null = null;
   const endScan = (): void => {
     if (scan !== null) assert.deepEqual(listed({ [Symbol.iterator]: () => scan?.pairs ?? [].values() }), scan.expected);
@@ -92,11 +80,10 @@ async function runHistory(seed: number): Promise<void> {
   compare(store, model, prng);
   assert.deepEqual(failures, []);
   assert.ok(fs.listSync(DIR).length <= host.stats.tables + 1, 'no file outlives its last use');
-  assert.ok(bottom === null || bottom.isRemoved || host.options.jobs === 'none', 'the bottom layer is migrated');
   await store.close();
 }
 
-t.test('reads equal a map through writes, drops, merges, migration, installs and restarts', async (t) => {
+t.test('reads equal a map through writes, drops, merges, installs and restarts', async (t) => {
   for (let seed = FIRST_SEED; seed < FIRST_SEED + effort(6, 40); seed++) {
     await runHistory(seed).catch((error: unknown) => t.error(error, `seed ${seed}`));
   }
@@ -108,12 +95,10 @@ async function runUntilFault(seed: number, failAt: number, fault: Fault): Promis
   const prng = createPrng(seed);
   const fs = new SimulatedFileSystem({ failAt, fault });
   const model = new Model();
-  const bottom = seed % 2 === 0 ? await bottomWith(firstPairs().changes) : null;
-  if (bottom !== null) model.apply(firstPairs());
   /** The content at each mark that may have become durable. */
-  const contents = new Map([[bottom === null ? 0 : 1, model.list().join('\n')]]);
-  let acknowledged = bottom === null ? 0 : 1;
-  const { store } = openStore(fs, {}, bottom);
+  const contents = new Map([[0, model.list().join('\n')]]);
+  let acknowledged = 0;
+  const { store } = openStore(fs);
   const history = async (): Promise<void> => {
     for (let index = 2; index < 10; index++) {
       const write = drawWrite(prng);
@@ -132,7 +117,7 @@ async function runUntilFault(seed: number, failAt: number, fault: Fault): Promis
   const chance = createPrng(failAt);
   const survives = (): boolean => chance.between(0, 1) === 0;
   const check = (disk: SimulatedFileSystem): void => {
-    const again = openStore(disk, { jobs: 'none' }, bottom && { ...bottom, remove: async () => undefined }).store;
+    const again = openStore(disk, { jobs: 'none' }).store;
     const index = again.mark?.index ?? 0;
     assert.ok(index >= acknowledged, 'an acknowledged checkpoint survives');
     assert.equal(contentOf(again), contents.get(index));
@@ -170,7 +155,10 @@ t.test('a store whose removal crashes is whole or absent', async (t) => {
     const later = (complete: () => () => void): void => queueMicrotask(() => complete()());
     const fs = new SimulatedFileSystem({ hooks: { fault, later, onDurable: () => undefined } });
     const { store } = openStore(fs, { jobs: 'none' });
-    await store.write(markAt(1), firstPairs().changes.slice(0, 60));
+    await store.write(
+      markAt(1),
+      Array.from({ length: 60 }, (_, at) => [keyAt(at), Buffer.from(`value ${at}`)] as const),
+    );
     const whole = contentOf(store);
     await store.close();
     left = failAt;

@@ -5,7 +5,7 @@ import { RunStore, TINY_TUNING, type RunTuning } from '../../../../src/storage/r
 import type { CheckpointChange, KeyRange } from '../../../../src/storage/storage.js';
 import { markAt } from '../../../contract/storage-fixture.js';
 import { exactly } from '../../../fixtures/patterns.js';
-import { bottomWith, contentOf, CountingDisk, DIR, diskBytes, keyAt, openStore, text } from './fixture.js';
+import { contentOf, CountingDisk, DIR, diskBytes, keyAt, openStore } from './fixture.js';
 import type { Revision } from '../../../../src/base/brand.js';
 import { decodeItem, encodeItem, ITEM_HEADS } from '../../../../src/kv/records.js';
 import type { Item } from '../../../../src/kv/types.js';
@@ -297,7 +297,7 @@ t.test('a deleted table stays readable while it is open, and is damage otherwise
 
 t.test('the longest keys and largest values; large values are compressed', async (t) => {
   const fs = new CountingDisk();
-  const { host, store } = openStore(fs, { tuning: {}, compresses: () => true });
+  const { host, store } = openStore(fs, { tuning: {}, compresses: true });
   const large = Buffer.alloc(8 * 1024 * 1024, 'compressible ');
   const long = Array.from({ length: 300 }, (_, at): CheckpointChange => [keyAt(at).padStart(4096, 'x'), VALUE]);
   await store.write(markAt(1), [...long, ['large', large]]);
@@ -309,45 +309,8 @@ t.test('the longest keys and largest values; large values are compressed', async
   t.ok(host.stats.memoryBytes < 0.04 * store.bytes, 'long separators do not inflate the index');
 });
 
-t.test('migration: an idle store replaces its bottom layer, but not while a cursor reads it', async (t) => {
-  const fs = new CountingDisk();
-  const bottom = await bottomWith(changesIn(0, 100));
-  const { store } = openStore(fs, {}, bottom);
-  const scan = store.range('', null);
-  scan.next();
-  await store.compacted();
-  t.equal(bottom.isRemoved, false);
-  t.equal([...scan].length, 99);
-  t.equal(bottom.isRemoved, true);
-  await store.close();
-  t.ok(RunStore.exists(fs, DIR));
-  const again = openStore(fs).store;
-  t.strictSame([again.mark?.index, text(again.get(keyAt(99)))], [1, text(VALUE)]);
-});
-
-t.test('migration: a bottom layer that is missing or damaged is reported', async (t) => {
-  const fs = new CountingDisk();
-  const bottom = await bottomWith(changesIn(0, 100));
-  const { failures, store } = openStore(
-    fs,
-    {},
-    {
-      ...bottom,
-      *range(start, end) {
-        yield* bottom.range(start, end);
-        if (start === '') throw new Error('a whole scan lacks records');
-      },
-    },
-  );
-  await store.compacted();
-  t.matchStrict(failures, [{ message: /lacks records/ }]);
-  t.strictSame([bottom.isRemoved, fs.listSync(DIR)], [false, ['MANIFEST']]);
-  await store.close();
-  t.throws(() => openStore(fs), { code: exactly('checkpoint_corrupt') });
-});
-
 t.test('a scan of keys decompresses the metadata of strings, and the whole of collections', async (t) => {
-  const { store } = openStore(new CountingDisk(), { tuning: SCALED, compresses: () => true });
+  const { store } = openStore(new CountingDisk(), { tuning: SCALED, compresses: true });
   const highest = Number.MAX_SAFE_INTEGER as Revision;
   const items = [{}, { expiresAtMs: highest }, { type: 'hash' } as const, { expiresAtMs: 5 }].map((rest, at): Item => {
     const source = Buffer.alloc(at === 1 ? 90_000 : 4000 + at, `value ${at}`);
