@@ -102,7 +102,7 @@ const LOCAL_READS: Readonly<Record<string, string>> = {
   causal: 'one',
 };
 
-/** The writes that a replica lacks. Strings are read from the replica's own state. */
+/** The writes that a replica lacks in its own state. */
 export async function missingAt(
   cluster: TestCluster,
   id: string,
@@ -115,7 +115,8 @@ export async function missingAt(
     const consistency = LOCAL_READS[facts.settings.keyspaces[keyspace]?.engine ?? 'raft'];
     const found = await everything(cluster.url(id), keyspace, headersOf(facts.hasUser), consistency);
     if (own.some(({ kind }) => kind === 'field')) {
-      const [reply = ''] = await send(cluster, id, facts, keyspace, [['HGETALL', HASH]]);
+      const [, reply = ''] = await send(cluster, id, facts, keyspace, [['READONLY'], ['HGETALL', HASH]]);
+      assert(reply.startsWith('*'), `HGETALL succeeds, unlike ${reply}`);
       for (const [, field = '', value = ''] of reply.matchAll(/\$\d+\r\n(.*)\r\n\$\d+\r\n(.*)\r\n/g)) {
         found.set(field, value);
       }
