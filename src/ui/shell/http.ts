@@ -73,8 +73,6 @@ export async function request<Result>(method: string, path: string, options: Req
   }
 }
 
-export type ServerEvent = Omit<EventSourceMessage, 'id'> & { readonly id: string | null };
-
 /**
  * Reads server-sent events until the stream breaks or `signal` aborts it, and resolves to the reason. EventSource
  * cannot be used, since it sends no Authorization header.
@@ -82,7 +80,7 @@ export type ServerEvent = Omit<EventSourceMessage, 'id'> & { readonly id: string
 export async function readEvents(
   path: string,
   signal: AbortSignal,
-  onEvent: (event: ServerEvent) => void,
+  onEvent: (event: EventSourceMessage) => void,
 ): Promise<Problem> {
   const own = new AbortController();
   let timer = setTimeout(() => own.abort(), SILENCE_MS_MAX);
@@ -97,7 +95,7 @@ export async function readEvents(
       parser.feed(chunk.value);
       for (const event of events.splice(0)) {
         if (event.event === 'end') return parseProblem(event.data, 503);
-        if (!signal.aborted) onEvent({ ...event, id: event.id ?? null });
+        if (!signal.aborted) onEvent(event);
       }
     }
     return toProblem(null);

@@ -1,6 +1,7 @@
 /** The page's connection to GET /admin/live, which reconnects by itself. */
+import type { EventSourceMessage } from 'eventsource-parser';
 import type { ClusterView, SessionView, TrafficView } from '../../observe/cluster-view.js';
-import { authorization, backOff, readEvents, type Problem, type ServerEvent } from './http.js';
+import { authorization, backOff, readEvents, type Problem } from './http.js';
 import { Store } from './store.js';
 
 /** The time span of the charts. */
@@ -65,7 +66,7 @@ async function connect(): Promise<void> {
   }
 }
 
-function receive({ data, event }: ServerEvent): void {
+function receive({ data, event }: EventSourceMessage): void {
   if (event === 'session') live.value = { ...live.value, session: JSON.parse(data) as SessionView };
   if (event !== 'cluster') return;
   const cluster = JSON.parse(data) as ClusterView;
