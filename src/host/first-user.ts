@@ -5,7 +5,7 @@ import { hashPassword, type PasswordHash } from '../access/secrets.js';
 import type { User } from '../access/users.js';
 import { KvorumError, toKvorumError } from '../base/errors/error.js';
 import type { Logger } from '../base/logger.js';
-import { secretIn } from '../base/text-encoding.js';
+import { OUTER_SPACE, secretIn } from '../base/text-encoding.js';
 import { clearInterval, setInterval } from '../base/timers.js';
 import type { Topology } from '../config/topology.js';
 import type { UserControl } from '../replica/system-control.js';
@@ -16,10 +16,13 @@ const RESET_CHECK_MS = 1000;
 const RESET_BYTES_MAX = 4096;
 
 /** Builds the administrator configured in the topology, or null if no password is set. Rejects with config_invalid. */
-export async function userOfTopology({ auth, file }: Pick<Topology, 'auth' | 'file'>): Promise<User | null> {
+export async function userOfTopology(
+  { auth, file }: Pick<Topology, 'auth' | 'file'>,
+  logger: Logger,
+): Promise<User | null> {
   const password =
     auth.password ??
-    (auth.passwordFile === null ? null : await passwordIn(resolve(dirname(file ?? '.'), auth.passwordFile)));
+    (auth.passwordFile === null ? null : await passwordIn(resolve(dirname(file ?? '.'), auth.passwordFile), logger));
   return password === null ? null : administrator(auth.user, await hashPassword(password));
 }
 
@@ -27,7 +30,7 @@ function administrator(name: string, password: PasswordHash): User {
   return { name, password, grants: [{ role: 'admin' }] };
 }
 
-async function passwordIn(path: string): Promise<string> {
+async function passwordIn(path: string, logger: Logger): Promise<string> {
   let password: string;
   try {
     password = secretIn(await readFile(path));
@@ -35,6 +38,7 @@ async function passwordIn(path: string): Promise<string> {
     const { message } = toKvorumError(error);
     throw new KvorumError('config_invalid', `auth.passwordFile cannot be read: ${message}`, { cause: error });
   }
+  if (password.trim() !== password) logger.warn('password_with_space', { detail: `${path}: ${OUTER_SPACE}` });
   if (Buffer.byteLength(password) >= 8 && Buffer.byteLength(password) <= 512) return password;
   throw new KvorumError('config_invalid', `auth.passwordFile: the first line of ${path} must have 8 to 512 bytes`);
 }

@@ -112,7 +112,7 @@ async function start(options: NodeOptions, journal: Journal, closers: (() => Pro
   const certificates = await openCertificates(topology, config, logger);
   closers.push(async () => certificates?.close());
   await refuseOlderPeers({ ...options, config, certificates });
-  const firstUser = await userOfTopology(topology);
+  const firstUser = await userOfTopology(topology, logger);
   const startMs = performance.now();
   const storage = await openReplicaStorage(options);
   closers.push(() => storage.close());

@@ -2,6 +2,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { isPassword } from '../../../src/access/secrets.js';
+import { silentLogger } from '../../../src/base/logger.js';
 import { passwordIn } from '../../../src/cli/credentials.js';
 import { isConfigError } from '../../../src/config/errors.js';
 import { loadTopology } from '../../../src/config/load.js';
@@ -65,14 +66,14 @@ t.test('password files are decoded alike by the replica and the command line', a
     t.equal(passwordIn(path), 'sécret-123');
   }
   const { topology } = loadTopology({ text: `${HEAD}auth: { passwordFile: ${JSON.stringify(path)} }` });
-  t.ok(await isPassword('sécret-123', (await userOfTopology(topology))?.password ?? null));
+  t.ok(await isPassword('sécret-123', (await userOfTopology(topology, silentLogger))?.password ?? null));
   for (const [encoding, message] of [
     ['latin1', /the first line is not UTF-8/],
     ['utf16le', /the first line has zero bytes/],
   ] as const) {
     writeFileSync(path, 'secret-123é', encoding);
     t.throws(() => passwordIn(path), { message }, encoding);
-    await t.rejects(userOfTopology(topology), { message }, encoding);
+    await t.rejects(userOfTopology(topology, silentLogger), { message }, encoding);
   }
 });
 
@@ -81,4 +82,9 @@ t.test('white space around a password is kept, with a warning', async (t) => {
   const written = t.capture(process.stderr, 'write', () => true);
   t.equal(passwordIn(path), 'secret-123 ');
   t.matchStrict(written()[0]?.args[0], /^warning: .*password: the first line begins or ends with white space/);
+  const { topology } = loadTopology({ text: `${HEAD}auth: { passwordFile: ${JSON.stringify(path)} }` });
+  const events: string[] = [];
+  const user = await userOfTopology(topology, { ...silentLogger, warn: (event) => void events.push(event) });
+  t.ok(await isPassword('secret-123 ', user?.password ?? null));
+  t.strictSame(events, ['password_with_space']);
 });
