@@ -103,12 +103,16 @@ export async function startNode(options: NodeOptions): Promise<ReplicaNode> {
   }
 }
 
+function configOf({ replica, topology }: NodeOptions): ReplicaConfig {
+  return assertDefined(
+    topology.replicas.find(({ id }) => id === replica),
+    `the topology lists ${replica}`,
+  );
+}
+
 async function start(options: NodeOptions, journal: Journal, closers: (() => Promise<void>)[]): Promise<ReplicaNode> {
   const { heap, logger, restarts = 0, topology } = options;
-  const config = assertDefined(
-    topology.replicas.find(({ id }) => id === options.replica),
-    `the topology lists ${options.replica}`,
-  );
+  const config = configOf(options);
   const certificates = await openCertificates(topology, config, logger);
   closers.push(async () => certificates?.close());
   await refuseOlderPeers({ ...options, config, certificates });
