@@ -64,7 +64,7 @@ t.test('events of a prefix, which go on behind the last id', async (t) => {
   feed.put('b');
   const events = await open(`${url}/watch?prefix=a`);
   t.hasStrict(events.response.headers, { 'content-type': 'text/event-stream', 'x-kvorum-served-by': 'n1' });
-  t.strictSame(await events.next(), { retry: '500', event: 'progress', id: '1', data: '{"revision":1}' });
+  t.strictSame(await events.next(), { retry: '500', event: 'progress', id: '1@.0.1', data: '{"revision":1}' });
   feed.apply({
     operations: [
       { op: 'put', key: 'a', value: Buffer.from('1') },
@@ -74,7 +74,7 @@ t.test('events of a prefix, which go on behind the last id', async (t) => {
   });
   feed.apply({ operations: [{ op: 'delete', key: 'a' }] });
   const put = await events.next();
-  t.equal(put?.['id'], '2');
+  t.equal(put?.['id'], '2@.0.1');
   t.strictSame(JSON.parse(put?.['data'] ?? ''), {
     revision: 2,
     changes: [
@@ -82,11 +82,11 @@ t.test('events of a prefix, which go on behind the last id', async (t) => {
       { type: 'put', key: 'ab', value: null, value_base64: '/w==', revision: 2, create_revision: 2, version: 1 },
     ],
   });
-  t.strictSame(await events.next(), { id: '3', data: '{"revision":3,"changes":[{"type":"delete","key":"a"}]}' });
+  t.strictSame(await events.next(), { id: '3@.0.1', data: '{"revision":3,"changes":[{"type":"delete","key":"a"}]}' });
 
   const again = await open(`${url}/keyspaces/default/watch?prefix=a&from=1`, { 'last-event-id': '2' });
-  t.hasStrict(await again.next(), { event: 'progress', id: '2' });
-  t.hasStrict(await again.next(), { id: '3' });
+  t.hasStrict(await again.next(), { event: 'progress', id: '2@.0.1' });
+  t.hasStrict(await again.next(), { id: '3@.0.1' });
   again.response.destroy();
 
   const drained = server.drain();
@@ -124,7 +124,7 @@ t.test('a client that does not read is left behind, and goes on when it reads', 
   const value = Buffer.alloc(512 * 1024, 'x');
   const count = 100;
   for (let at = 0; at < count; at++) feed.apply({ operations: [{ op: 'put', key: 'a', value }] });
-  for (let at = 1; at <= count; at++) t.equal((await events.next())?.['id'], String(at));
+  for (let at = 1; at <= count; at++) t.equal((await events.next())?.['id'], `${at}@.0.1`);
   events.response.destroy();
 });
 
@@ -146,17 +146,17 @@ t.test('a keyspace with partitions', async (t) => {
   second.put('{b}1');
 
   const all = await open(`${url}/keyspaces/here/watch?prefix=&from=1`);
-  t.hasStrict(await all.next(), { id: '0,0' });
+  t.hasStrict(await all.next(), { id: '0,0@.0.2' });
   const ids = [await all.next(), await all.next(), await all.next()].map((event) => event?.['id']);
-  t.strictSame(ids, ['1,0', '2,0', '2,1']);
+  t.strictSame(ids, ['1,0@.0.2', '2,0@.0.2', '2,1@.0.2']);
   all.response.destroy();
   const rest = await open(`${url}/keyspaces/here/watch?prefix=`, { 'last-event-id': '1,1' });
-  t.hasStrict(await rest.next(), { id: '1,1' });
-  t.hasStrict(await rest.next(), { id: '2,1' });
+  t.hasStrict(await rest.next(), { id: '1,1@.0.2' });
+  t.hasStrict(await rest.next(), { id: '2,1@.0.2' });
   rest.response.destroy();
   const one = await open(`${url}/keyspaces/placed/watch?prefix=&partition=1&from=1`);
-  t.equal((await one.next())?.['id'], '0000', 'three zeros stand for four partitions');
-  t.matchStrict(await one.next(), { id: exactly('0001'), data: /\{b\}1/ });
+  t.equal((await one.next())?.['id'], '0@.0.4.p1');
+  t.matchStrict(await one.next(), { id: exactly('1@.0.4.p1'), data: /\{b\}1/ });
   one.response.destroy();
 
   const other = await open(`${url}/keyspaces/placed/watch?prefix=&partition=2`);
