@@ -13,7 +13,6 @@ import type { SavedLibrary } from '../transfer/backup/format/documents.js';
 import { KvorumError } from '../base/errors/error.js';
 import { decodeBatch } from '../kv/batch-reader.js';
 import { lagMsOf, lagOf, timeOf } from '../kv/batch-time.js';
-import { ARCHIVE_LEVEL } from '../kv/feature-level.js';
 import { PRIVATE } from '../kv/private-records.js';
 import type { Command } from '../kv/types.js';
 import { framesOf } from '../replica/backup-frames.js';
@@ -55,13 +54,6 @@ function logOf({ admin, name }: Keyspace): GroupLog {
   return admin.log;
 }
 
-function requireLevel({ featureLevel: level }: Router): void {
-  if (level === undefined || level.current >= ARCHIVE_LEVEL) return;
-  const waiting = level.waitsFor.length === 0 ? '' : `: start or upgrade ${level.waitsFor.join(', ')}`;
-  const detail = `An archive needs feature level ${ARCHIVE_LEVEL}, and the cluster is at ${level.current}${waiting}`;
-  throw new KvorumError('busy', detail);
-}
-
 /**
  * The time for which a read behind a barrier is complete. A replica that has just started goes by its own clock until it
  * hears its peers, so the time at the request may have been far ahead.
@@ -71,7 +63,6 @@ function completeMsOf(router: Router, askedMs: number): number {
 }
 
 async function catalogOf(router: Router): Promise<Catalog> {
-  requireLevel(router);
   const askedMs = router.nowMs();
   // The list of keyspaces lags behind the system group while the children of a split are being written.
   const isCurrent = (await catchUp(router)) && router.system?.isFollowed !== false;
@@ -138,7 +129,6 @@ async function readLog(router: Router, name: string, cursor: Cursor): Promise<Lo
 }
 
 async function openSnapshot(router: Router, name: string, prefersOrigin: boolean): Promise<PartitionSnapshot> {
-  requireLevel(router);
   const group = heldPartition(router, name);
   const [log, place] = [logOf(group), placeOf(router, group)];
   const lineage = lineageOf(router.keyspace(place.keyspace) ?? group);
@@ -184,7 +174,6 @@ export function localSource(router: Router): ArchiveSource {
     catalog: () => catalogOf(router),
     libraries: () => librariesOf(router),
     report: async (report) => {
-      requireLevel(router);
       return await reportArchive(router, report);
     },
     openSnapshot: (partition, prefersOrigin = false) => openSnapshot(router, partition, prefersOrigin),

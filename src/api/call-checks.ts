@@ -24,16 +24,12 @@ export function isBootstrapping(router: Router): boolean {
   return router.readiness().some(({ name, ok }) => name === 'formation' && !ok);
 }
 
-/** Refuses a command while the cluster is below `level`, which is by default the feature level of the command. */
-export function admitCall(
-  router: Router,
-  spec: Pick<CallSpec, 'level' | 'name'>,
-  level = spec.level,
-): CallRefusal | null {
+/** Refuses a command while the cluster is below its feature level. */
+export function admitCall(router: Router, spec: Pick<CallSpec, 'level' | 'name'>): CallRefusal | null {
   const current = router.featureLevel?.current ?? SUPPORTED_LEVEL;
-  if (current >= level) return null;
+  if (current >= spec.level) return null;
   if (isBootstrapping(router)) return NOT_BOOTSTRAPPED;
-  const { error } = levelRefusal({ ...spec, level }, current, router.featureLevel?.waitsFor);
+  const { error } = levelRefusal(spec, current, router.featureLevel?.waitsFor);
   return { code: 'unsupported_operation', detail: error.slice('ERR '.length) };
 }
 

@@ -2,7 +2,7 @@
 import { createHash } from 'node:crypto';
 import { savedUser } from '../transfer/backup/format/access.js';
 import { optionsOf, type ClusterSettings, type SavedKeyspace } from '../transfer/backup/format/settings.js';
-import { ACL_RULES_LEVEL, DENIALS_LEVEL } from '../kv/feature-level.js';
+import { ACL_RULES_LEVEL } from '../kv/feature-level.js';
 import { historyText } from '../replica/routing/position/text.js';
 import type { Keyspace, Router } from '../replica/router.js';
 
@@ -58,7 +58,7 @@ export function settingsOf(router: Router, current: boolean): ClusterSettings {
       // Only a hash of the replicas' shared secret leaves the cluster.
       realm: secret === null ? null : createHash('sha256').update(`realm ${secret}`).digest('hex').slice(0, 32),
       current,
-      ...(reaches(router, DENIALS_LEVEL) && { takes_denials: true }),
+      ...(router.system !== undefined && { takes_denials: true }),
       ...(reaches(router, ACL_RULES_LEVEL) && { takes_rules: true }),
       users: users.map(({ created: _created, ...user }) => savedUser(user)),
       tokens,

@@ -1,10 +1,8 @@
 import { KvorumError } from '../base/errors/error.js';
 import type { Arguments, CallSpec } from '../commands/definition.js';
 import { orderedPartOf } from '../commands/merging/rules.js';
-import { MERGE_LEVEL } from '../kv/feature-level.js';
 import { ADVICE, runsCalls } from '../replica/capabilities.js';
 import type { Keyspace, Router } from '../replica/router.js';
-import { isBootstrapping } from './call-checks.js';
 
 /** The names of the keyspaces that have a leader, and so a total order of writes. */
 export function orderedKeyspaces(router: Router): readonly string[] {
@@ -48,25 +46,18 @@ export function orderNeededBy(spec: CallSpec, args: Arguments): EngineNeed | und
   return what === null ? undefined : needsOrder(`${what} changes a key in a way that does not merge`);
 }
 
-const NOT_MERGING_YET = `Its conflicts: merge takes effect at feature level ${MERGE_LEVEL}, once all replicas are upgraded and connected`;
-
-/** Whether a keyspace that does not merge yet is configured to. */
-export function awaitsMerge(router: Router, { name, unwritten }: Keyspace): boolean {
-  const config = router.configOf(unwritten?.like.name ?? name);
-  return config !== undefined && 'conflicts' in config && config.conflicts === 'merge';
-}
-
 /** The error of a leaderless keyspace that does not meet a need, or null. */
 export function engineRefusal(router: Router, keyspace: Keyspace, need: EngineNeed | undefined): KvorumError | null {
   if (need === undefined || (need.of === 'order' ? keyspace.can.order : runsCalls(keyspace))) return null;
   const { engine, name } = keyspace;
-  const isEarly = need.of === 'calls' && awaitsMerge(router, keyspace);
-  if (isEarly && isBootstrapping(router)) return new KvorumError('starting', 'The cluster is being bootstrapped');
-  const advice = isEarly ? NOT_MERGING_YET : ADVICE[need.of];
   const why = `two members may do so at the same time, and ${engine} has no order in which one of them comes first`;
-  return new KvorumError('unsupported_by_engine', `${need.reason}: ${why}. ${advice}. ${whereOrdered(router)}`, {
-    extra: { keyspace: name, engine, ordered_keyspaces: orderedKeyspaces(router) },
-  });
+  return new KvorumError(
+    'unsupported_by_engine',
+    `${need.reason}: ${why}. ${ADVICE[need.of]}. ${whereOrdered(router)}`,
+    {
+      extra: { keyspace: name, engine, ordered_keyspaces: orderedKeyspaces(router) },
+    },
+  );
 }
 
 /** Throws the error of `engineRefusal`. */

@@ -4,8 +4,6 @@
 export const DATABASES = 16;
 /** The highest number that a keyspace may state. */
 export const DATABASE_MAX = 9999;
-/** The feature level from which numbers and CONFIG SET values are stored in the system group. */
-export const DATABASES_LEVEL = 3;
 
 /** The keyspace name of an undeclared database. Declared names have no dot, so none can clash with it. */
 export function databaseName(defaultKeyspace: string, database: number): string {

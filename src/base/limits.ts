@@ -11,7 +11,7 @@ export const LIMITS = {
   keyBytes: 64 * KIB,
   /** The hard ceiling for the option `limits.keyBytes`: a quarter of an entry's payload. */
   keyBytesCeiling: 64 * KIB,
-  /** The longest key below feature level 4, which replicas of 0.4 and older can decode. A longer one is a long key. */
+  /** The longest key in entries below feature level 4. A longer one is a long key. */
   shortKeyBytes: 1900,
   /** V8 hashes a longer string by its length alone, so a Map of such strings degenerates into a list. */
   hashedChars: 16_383,
@@ -28,8 +28,8 @@ export const LIMITS = {
   /** The value of a lease. Each renewal stores the value anew, even in a write stall, and one command has thousands. */
   leaseValueBytes: 16 * KIB,
   /**
-   * Arguments of a Redis command whose heap no replica admits: a server command, a read that is forwarded, and a write
-   * below feature level 3. Room for the largest atomic batch as MSET sends it, twice over.
+   * Arguments of a Redis command whose heap no replica admits: a server command, and a read that is forwarded.
+   * Room for the largest atomic batch as MSET sends it, twice over.
    */
   unmeteredArguments: 40_001,
   /** Bytes of one client request after decoding (keys, values, framing) in one atomic batch. */

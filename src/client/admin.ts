@@ -3,7 +3,7 @@ import { json } from 'node:stream/consumers';
 import type { SavedUsers } from '../transfer/backup/format/access.js';
 import type { MoveActivity } from '../transfer/backup/format/documents.js';
 import type { ClusterSettings } from '../transfer/backup/format/settings.js';
-import { KvorumError } from '../base/errors/error.js';
+import type { KvorumError } from '../base/errors/error.js';
 import type { Body } from './answers.js';
 import { percentEncode, toBytes } from './bytes.js';
 import { commandJson, toReplyOrError, type Command, type Reply } from './collections.js';

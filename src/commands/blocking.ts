@@ -8,7 +8,7 @@ import type { CollectionType } from '../kv/types.js';
 import { stringOf } from './arguments.js';
 import { defineCommands, type Arguments, type Definition } from './definition.js';
 import { LIST_COMMANDS, listEndOf, parseMultiPop } from './lists.js';
-import { isError, NOT_IN_SCRIPTS, NULL_ARRAY, SYNTAX_ERROR, WrongType, type ErrorReply } from './replies.js';
+import { isError, NULL_ARRAY, SYNTAX_ERROR, WrongType, type ErrorReply } from './replies.js';
 import { parseScoredMultiPop, SORTED_SET_COMMANDS } from './sorted-sets.js';
 import { double, key, multiple } from './syntax.js';
 import type { CallSpec, Reply, Transaction } from './types.js';
@@ -116,14 +116,13 @@ function manyOfKeys(
 }
 
 /** BLMOVE and BRPOPLPUSH, whose arguments are those of the plain command and a timeout. */
-function move(spec: CallSpec): Pick<Definition, 'level' | 'run' | 'blocks' | 'arguments' | 'flags' | 'scriptRefusal'> {
+function move(spec: CallSpec): Pick<Definition, 'level' | 'run' | 'blocks' | 'arguments' | 'flags'> {
   const parse: Parse = (args, level) => {
     if (args.slice(2, -1).some((end) => listEndOf(end) === null)) return SYNTAX_ERROR;
     return { timeoutMs: timeoutOf(args.at(-1), level), keys: args.slice(0, 1), count: 1, narrowed: () => args };
   };
   return {
     flags: ['write', 'denyoom', 'blocking'],
-    scriptRefusal: () => NOT_IN_SCRIPTS,
     arguments: [...spec.arguments, TIMEOUT],
     ...waiting('list', parse, (tx, args) => spec.run(tx, args.slice(0, -1))),
   };
@@ -137,7 +136,6 @@ export const BLOCKING_COMMANDS = [
       since: '2.0.0',
       summary: 'Remove and return the first element of one of several lists, or wait for one',
       flags: ['write', 'blocking'],
-      scriptRefusal: () => NOT_IN_SCRIPTS,
       ...firstOfKeys('list', plain('lpop')),
     },
     {
@@ -146,7 +144,6 @@ export const BLOCKING_COMMANDS = [
       since: '2.0.0',
       summary: 'Remove and return the last element of one of several lists, or wait for one',
       flags: ['write', 'blocking'],
-      scriptRefusal: () => NOT_IN_SCRIPTS,
       ...firstOfKeys('list', plain('rpop')),
     },
     {
@@ -177,7 +174,6 @@ export const BLOCKING_COMMANDS = [
       since: '5.0.0',
       summary: 'Remove and return the lowest member of one of several sorted sets, or wait for one',
       flags: ['write', 'blocking', 'fast'],
-      scriptRefusal: () => NOT_IN_SCRIPTS,
       ...firstOfKeys('zset', plain('zpopmin')),
     },
     {
@@ -186,7 +182,6 @@ export const BLOCKING_COMMANDS = [
       since: '5.0.0',
       summary: 'Remove and return the highest member of one of several sorted sets, or wait for one',
       flags: ['write', 'blocking', 'fast'],
-      scriptRefusal: () => NOT_IN_SCRIPTS,
       ...firstOfKeys('zset', plain('zpopmax')),
     },
     {

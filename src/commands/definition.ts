@@ -40,8 +40,6 @@ export interface OperationContext {
 export interface OperationForm {
   /** The call's operations, applied atomically within a partition. If there are none, nothing is logged. */
   readonly operations: readonly Operation[];
-  /** The reason why a leaderless keyspace refuses the call, where the operations alone do not show it. */
-  readonly needsLeader?: string;
   readonly reply: (results: readonly OperationResult[]) => Reply;
 }
 
@@ -76,12 +74,8 @@ export interface Definition extends Omit<Facts, 'arity' | 'keys' | 'group'> {
    * value, and `unbounded` is limited by the budget only.
    */
   readonly work?: 'value' | 'unbounded';
-  /** The share of `unbounded` work that a call may need besides, if its arguments bound it. */
-  readonly workShare?: (args: Arguments) => number;
   /** Marks the calls that stage little more than their arguments, however large the stored values are (light.ts). */
   readonly isLight?: true | ((args: ArgumentList) => boolean);
-  /** The error for a call that scripts may not make below feature level 4, such as one with BLOCK; else null. */
-  readonly scriptRefusal?: (args: Arguments) => ErrorReply | null;
   /** Describes what a call waits for when it is sent alone (wait.ts). */
   readonly blocks?: Blocks;
   /** True if the command derives key names from data, and so needs `Transaction.isPartition`. */

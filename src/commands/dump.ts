@@ -25,9 +25,6 @@ import { expiryTimeOf, genericEvent, notifyReplaced, remove, ttlStartOf } from '
 /** Work units for a byte of a string's payload, which is checksummed and may be decompressed in JavaScript. */
 const PAYLOAD_BYTE_WORK = 2;
 
-/** The bytes of collection payloads that end a batch. Compressed, this many can hold 100,000 elements. */
-const HEAVY_PAYLOAD_BYTES = 4096;
-
 export function dumpOf(tx: Transaction, name: KeyString): Reply {
   const item = tx.get(name);
   if (item === null) return null;
@@ -150,8 +147,6 @@ export const DUMP_COMMANDS = defineCommands('generic', [
     ],
     categories: { add: ['dangerous'] },
     work: 'value',
-    workShare: ([, , payload]) =>
-      payload === undefined || isStringDump(payload) ? 0 : payload.length / HEAVY_PAYLOAD_BYTES,
     run: restore,
   },
 ]);

@@ -14,22 +14,18 @@ export function evictCommand(
   victims: readonly Pick<Victim, 'key' | 'version'>[],
   isVolatile: boolean,
   fence: number,
-  groupLevel: number,
 ): Command {
-  const isFenced = groupLevel >= EVICTION_FENCE_LEVEL;
-  const scope = (isVolatile ? 'volatile' : 'allkeys') + (isFenced ? `@${fence}` : '');
+  const scope = `${isVolatile ? 'volatile' : 'allkeys'}@${fence}`;
   const words = [scope, ...victims.flatMap(({ key, version }) => [key, String(version)])];
   const list = [{ name: EVICT, args: words.map(latin1ToBytes) }];
   const limits = { keyBytes: LIMITS.keyBytesCeiling, valueBytes: LIMITS.valueBytesCeiling };
-  return {
-    operations: [],
-    calls: { list, ...limits, level: isFenced ? EVICTION_FENCE_LEVEL : EVICTION_LEVEL, isEffects: true },
-  };
+  return { operations: [], calls: { list, ...limits, level: EVICTION_FENCE_LEVEL, isEffects: true } };
 }
 
 /**
  * The leader chooses in its applied state, so entries before this one may have written a victim, which then stays. A
- * key that was deleted and created again can have the same version, so the fence is checked, and for want of one the expiry.
+ * key that was deleted and created again can have the same version, so the fence is checked. An entry of level 4
+ * has none, and checks the expiry.
  */
 const evict: Run = (tx, args) => {
   if (tx.isImporting === true) return 0;

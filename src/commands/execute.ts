@@ -3,13 +3,13 @@ import { FLUSHES } from '../access/denied-commands.js';
 import { hashTag } from '../base/hash-slot.js';
 import { LIMITS } from '../base/limits.js';
 import { CommandAborted, failureOf } from '../kv/containment.js';
-import { ADMISSION_LEVEL, LONG_KEYS_LEVEL, QUEUED_CALLS_LEVEL } from '../kv/feature-level.js';
+import { ADMISSION_LEVEL, QUEUED_CALLS_LEVEL } from '../kv/feature-level.js';
 import type { CallRequest, Calls, KvReader } from '../kv/types.js';
 import { ScriptAborted } from '../lua/index.js';
 import { stringOf } from './arguments.js';
 import { ARGUMENT_HEAP_BYTES, BUDGET, Budget, PROGRESS_WORK, UNLIMITED, type BudgetLimits } from './budget.js';
 import { flushReport } from './flush-report.js';
-import { runLoggedScript } from './logged-scripts.js';
+import { runLoggedScript } from './legacy/logged-scripts.js';
 import { PRIVATE_CHECK } from './private-calls.js';
 import { ReadTransaction, readContained } from './read.js';
 import { isError, limitReasonOf, sizeAdviceOf, sizeLimitError } from './replies.js';
@@ -157,11 +157,9 @@ function runContained(
 }
 
 /** Passes on the reply of one of several calls. In the leader's run, the error of a limit ends the request instead. */
-function unlessLimit({ budget, level, valueBytes }: Transaction, reply: Reply): Reply {
+function unlessLimit({ budget, valueBytes }: Transaction, reply: Reply): Reply {
   const reason = budget.isLocal ? limitReasonOf(reply, valueBytes) : undefined;
-  if (reason === undefined) return reply;
-  // Older replicas recognize a refusal by its usual advice.
-  return budget.refuse(reason, level >= LONG_KEYS_LEVEL ? sizeAdviceOf(reply) : undefined);
+  return reason === undefined ? reply : budget.refuse(reason, sizeAdviceOf(reply));
 }
 
 function limitReasonOfAbort(error: unknown, { valueBytes }: Transaction): string | undefined {
@@ -232,11 +230,7 @@ export function readScript(reader: KvReader, call: CallRequest, limits: Limits, 
     footprint?.onCall(spec, args);
     return runCall(tx, spec, args);
   });
-  // The replica that forwarded the call may be too old for the replies of a level that the group has not reached.
-  const reply = readContained(
-    () => runScriptCall(call, tx, { ...host, level: reader.level ?? COMMANDS_LEVEL }),
-    reader.onProgress,
-  );
+  const reply = readContained(() => runScriptCall(call, tx, host), reader.onProgress);
   context?.clock?.raise(time.toldUs);
   return footprint === undefined ? reply : [reply, footprint.reply()];
 }

@@ -72,7 +72,7 @@ export function runExpiryCountCall(reader: KvReader, [start]: CallRequest['args'
   return [keys, expiring, meanMs, hashes, next === null ? null : latin1ToBytes(next)];
 }
 
-/** Decodes the reply of a holder; null for the error of one before 0.7. */
+/** Decodes the reply of a holder; null for an error. */
 export function pageIn(reply: Reply): ExpiryPage | null {
   if (!Array.isArray(reply)) return null;
   const [keys = 0, expiring = 0, meanMs = 0, hashes = 0] = reply.slice(0, 4).map(Number);

@@ -22,8 +22,8 @@ export interface Footprint {
   readonly read: readonly KeyString[] | null;
   /** The keys that may have been written after a read. */
   readonly overwritten: readonly KeyString[];
-  /** The changed keys; null for a flush or too many. A replica of 0.6 gives none. */
-  readonly changed: readonly KeyString[] | null | undefined;
+  /** The changed keys; null for a flush or too many. */
+  readonly changed: readonly KeyString[] | null;
 }
 
 /** The keys of a read-only command; none for any other. */
@@ -90,7 +90,7 @@ export function footprintIn(reply: unknown): Footprint | null {
     hasWritten: hasWritten === 1,
     read: keysIn(read),
     overwritten: keysIn(overwritten) ?? [],
-    changed: changed === undefined ? undefined : keysIn(changed),
+    changed: keysIn(changed),
   };
 }
 

@@ -13,9 +13,6 @@ import { NULL_ARRAY } from './replies.js';
  *                    | bytes, status, error, formattedDouble: varint length | bytes
  *                    | list, set: varint count | count x reply
  *                    | map, pairs, keyed: varint count | count x (reply | reply)
- *
- * The kinds from `double` on occur only from feature level 2, and `formattedDouble` from level 3, because older
- * replicas cannot decode them.
  */
 const KIND = {
   null: 0,

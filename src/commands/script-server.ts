@@ -1,8 +1,7 @@
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
-import { redisVersionAt } from '../base/redis-version.js';
+import { REDIS_VERSION } from '../base/redis-version.js';
 import { imitatesSentinel, RESERVED_CHANNEL } from '../base/sentinel-events.js';
 import { CommandAborted } from '../kv/containment.js';
-import { FUNCTIONS_LEVEL, REDIS_7_4_LEVEL } from '../kv/feature-level.js';
 import type { ScriptCaller } from '../kv/script-caller.js';
 import type { ScriptMessage } from '../kv/types.js';
 import type { ScriptServer } from '../lua/index.js';
@@ -20,7 +19,7 @@ import { callerMay, deniedName } from './script-caller.js';
 import { answerPubSub, countReceivers } from './script-channels.js';
 import type { ScriptReplica } from './script-replica.js';
 import { timeReply, type RequestTime } from './script-time.js';
-import { callNamed, COLLECTIONS_LEVEL, hasArity, keysOf, refusalOfUnknown, runCall } from './table.js';
+import { callNamed, hasArity, keysOf, refusalOfUnknown, runCall } from './table.js';
 import type { Transaction } from './transaction.js';
 import type { CallSpec, Reply } from './types.js';
 import { ScriptBound, type FullKeyspace } from './script-bound.js';
@@ -117,15 +116,12 @@ export class ScriptCommands implements ScriptServer {
   readonly #tx: Transaction;
   readonly #host: ScriptHost;
   readonly #caller: ScriptCaller;
-  /** True if blocking commands and WAIT run without waiting. Below feature level 4, scripts refuse them. */
-  readonly #skipsWaits: boolean;
   readonly #bound: ScriptBound | null;
   #isReadOnly = false;
   #timeUs = 0;
   #timeReadings = 0;
 
-  constructor(tx: Transaction, host: ScriptHost, caller: ScriptCaller, isFunction = false) {
-    this.#skipsWaits = isFunction || tx.level >= REDIS_7_4_LEVEL;
+  constructor(tx: Transaction, host: ScriptHost, caller: ScriptCaller) {
     this.budget = tx.budget;
     this.#tx = tx;
     this.#host = host;
@@ -137,20 +133,8 @@ export class ScriptCommands implements ScriptServer {
     return this.#host.seed;
   }
 
-  get hasTypedReplies(): boolean {
-    return this.#host.level >= COLLECTIONS_LEVEL;
-  }
-
-  get lacksAlias(): boolean {
-    return this.#host.level < FUNCTIONS_LEVEL;
-  }
-
-  get isRedis70(): boolean {
-    return this.#tx.level < REDIS_7_4_LEVEL;
-  }
-
   get uses17Digits(): boolean {
-    return this.isRedis70 || this.#caller.uses17Digits === true;
+    return this.#caller.uses17Digits === true;
   }
 
   get nowMs(): number {
@@ -181,8 +165,7 @@ export class ScriptCommands implements ScriptServer {
     if (this.#caller.rights !== null && called.flags.includes('admin')) return noCommand(called.name);
     if (this.#isReadOnly && spec.writes) return READ_ONLY;
     if (host.isElsewhere(spec, args)) return NOT_LOCAL;
-    const refusal = this.#skipsWaits ? null : spec.scriptRefusal?.(args);
-    return refusal ?? this.#bound?.refusalOf(spec, called.flags, args) ?? host.run(spec, args);
+    return this.#bound?.refusalOf(spec, called.flags, args) ?? host.run(spec, args);
   }
 
   #callServer(name: string, args: readonly Uint8Array[]): Reply {
@@ -197,7 +180,6 @@ export class ScriptCommands implements ScriptServer {
       case 'select':
         return args.length === 1 ? this.#select(args[0]) : WRONG_ARITY;
       case 'wait':
-        if (!this.#skipsWaits) return NOT_IN_SCRIPTS;
         return args.length === 2 ? waitReply(args) : WRONG_ARITY;
       case 'waitaof':
         return args.length === 3 ? waitAofReply(args) : WRONG_ARITY;
@@ -276,8 +258,7 @@ export class ScriptCommands implements ScriptServer {
     const isAll = wanted.length === 0 || ['all', 'default', 'everything'].some((word) => wanted.includes(word));
     const sections: string[] = [];
     if (isAll || wanted.includes('server')) {
-      const version = redisVersionAt(this.#host.level);
-      sections.push(`# Server\r\nredis_version:${version}\r\nkvorum_version:${VERSION}\r\narch_bits:64\r\n`);
+      sections.push(`# Server\r\nredis_version:${REDIS_VERSION}\r\nkvorum_version:${VERSION}\r\narch_bits:64\r\n`);
     }
     // A script that may write runs at the leader.
     if ((isAll || wanted.includes('replication')) && this.#host.publish !== undefined) {

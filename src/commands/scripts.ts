@@ -77,7 +77,7 @@ export function callFunction(call: CallRequest, tx: Transaction, host: ScriptHos
   const library = { sha: script.sha, source };
   return functionRuntime().call(
     { library, name: script.target.name, keys, args: args.slice(2 + keys.length), isReadOnly: name === 'fcall_ro' },
-    new ScriptCommands(tx, host, script.caller, true),
+    new ScriptCommands(tx, host, script.caller),
   );
 }
 

@@ -69,14 +69,13 @@ interface Read {
   ids: Arguments;
 }
 
-/** Parses the options. `blockRefusal` is the error for BLOCK, if the caller may not use it. */
-function parseRead(name: Name, args: Arguments, level = REDIS_7_4_LEVEL, blockRefusal?: ErrorReply): Read | ErrorReply {
+/** Parses the options. */
+function parseRead(name: Name, args: Arguments, level = REDIS_7_4_LEVEL): Read | ErrorReply {
   const read: Read = { count: Infinity, timeoutMs: null, member: null, isNoAck: false, keys: [], ids: [] };
   for (let at = 0; at < args.length; at++) {
     const option = wordOf(args[at]);
     const left = args.length - at - 1;
     if (option === 'block' && left > 0) {
-      if (blockRefusal !== undefined) return blockRefusal;
       const timeout = integerOf(args[++at]);
       if (timeout === null) return { error: 'ERR timeout is not an integer or out of range' };
       if (timeout < 0n) return { error: 'ERR timeout is negative' };
@@ -319,15 +318,13 @@ function blocksOf(name: Name): Blocks {
   };
 }
 
-function common(name: Name): Pick<Definition, 'name' | 'level' | 'since' | 'work' | 'blocks' | 'scriptRefusal'> {
-  const refusal = { error: `ERR ${name} command is not allowed with BLOCK option from scripts` };
+function common(name: Name): Pick<Definition, 'name' | 'level' | 'since' | 'work' | 'blocks'> {
   return {
     name,
     level: 2,
     since: '5.0.0',
     work: 'value',
     blocks: blocksOf(name),
-    scriptRefusal: (args) => (parseRead(name, args, 0, refusal) === refusal ? refusal : null),
   };
 }
 

@@ -34,10 +34,10 @@ import { block, double, integer, key, multiple, NO_POSITIONS, oneOf, optional, s
 import type { Transaction, Reply } from './types.js';
 import { EVENT, putUnlessExpired, remove, stringEvent, update } from './values.js';
 
-export type Put = Extract<Operation, { readonly op: 'put' }>;
+type Put = Extract<Operation, { readonly op: 'put' }>;
 
 /** The value of an item as a reply: nil for a missing key. */
-export function valueOrNil(item: Item | null | undefined): Uint8Array | null {
+function valueOrNil(item: Item | null | undefined): Uint8Array | null {
   return item === null || item === undefined ? null : valueOf(item);
 }
 
@@ -137,7 +137,7 @@ const lcs: Run = (tx, args) => {
 // SET and its variants
 
 /** The feature level that added comparisons to SET. */
-export const COMPARISON_LEVEL = 3;
+const COMPARISON_LEVEL = 3;
 
 /** The option IFEQ or IFNE with its value. */
 interface Comparison {
@@ -234,12 +234,12 @@ const set: Run = (tx, args) => {
 
 const replyOk = (): Reply => OK;
 
-export function put(name: Uint8Array | undefined, value: Uint8Array | undefined): Put {
+function put(name: Uint8Array | undefined, value: Uint8Array | undefined): Put {
   return { op: 'put', key: stringOf(name), value: value as Uint8Array };
 }
 
 /** Adds an expiry to a put. A time to live stays relative if there is a leader, whose clock then resolves it. */
-export function expiring(
+function expiring(
   { key: name, value }: Put,
   context: OperationContext,
   { argument, unit }: { readonly argument: Uint8Array | undefined; readonly unit: ExpiryUnit },
@@ -365,7 +365,7 @@ const msetex: Run = (tx, args) => {
   return 1;
 };
 
-export function putsOf(args: Arguments): Put[] {
+function putsOf(args: Arguments): Put[] {
   return Array.from({ length: args.length / 2 }, (_, pair) => put(args[2 * pair], args[2 * pair + 1]));
 }
 
@@ -380,10 +380,10 @@ function decrementOf(args: Arguments): bigint | ErrorReply {
   return decrement === LLONG_MIN ? { error: 'ERR decrement would overflow' } : -decrement;
 }
 
-export type DeltaOf = (args: Arguments) => bigint | ErrorReply;
+type DeltaOf = (args: Arguments) => bigint | ErrorReply;
 
 /** The counter commands, which differ only in how they get their delta. */
-export const DELTAS = {
+const DELTAS = {
   incr: () => 1n,
   decr: () => -1n,
   incrby: (args) => integerOf(args[1]) ?? NOT_AN_INTEGER,

@@ -146,18 +146,14 @@ export function runForm<Result>(
 
 export interface SizeLimits {
   readonly keyBytes: number;
-  /** The longest key at the cluster's feature level; absent for the highest level. */
-  readonly keyBytesCeiling?: number;
   readonly valueBytes: number;
 }
 
 /** The error for a key of `bytes` bytes that cannot be stored, or null. */
-export function keySizeError(bytes: number, { keyBytes, keyBytesCeiling }: SizeLimits): KvorumError | null {
+export function keySizeError(bytes: number, { keyBytes }: SizeLimits): KvorumError | null {
   if (bytes === 0) return new KvorumError('empty_key');
   if (bytes <= keyBytes) return null;
-  const awaitsUpgrade = keyBytes === keyBytesCeiling && keyBytes < LIMITS.keyBytesCeiling;
-  const source = awaitsUpgrade ? 'until every replica runs 0.5 or later' : '(limits.keyBytes)';
-  return new KvorumError('key_too_large', `The key has ${bytes} bytes, the limit is ${keyBytes} ${source}`);
+  return new KvorumError('key_too_large', `The key has ${bytes} bytes, the limit is ${keyBytes} (limits.keyBytes)`);
 }
 
 /** The error for a value of `bytes` bytes that cannot be stored, or null. */
@@ -183,11 +179,8 @@ export function sizeError(spec: CallSpec, args: Arguments, limits: SizeLimits, l
   return value === undefined ? null : valueSizeError(value.length, limits);
 }
 
-/** The keys that may exist. Older replicas cannot decode a request for any other. */
-export function storableKeys(
-  keys: readonly string[],
-  { keyBytesCeiling = LIMITS.keyBytesCeiling }: SizeLimits,
-): readonly string[] {
-  const isStorable = (key: string): boolean => key.length <= keyBytesCeiling;
+/** The keys that may exist. No peer decodes a request for any other. */
+export function storableKeys(keys: readonly string[]): readonly string[] {
+  const isStorable = (key: string): boolean => key.length <= LIMITS.keyBytesCeiling;
   return keys.every(isStorable) ? keys : keys.filter(isStorable);
 }

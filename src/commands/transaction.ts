@@ -122,7 +122,7 @@ export interface Transaction {
   deleteExpired?(key: KeyString, expiresAtMs: number, value?: Uint8Array): boolean;
   /** Precedes the `put` of a HyperLogLog, whose registers a merging keyspace replicates. */
   beforeSketch?(key: KeyString, sketch: Sketch): void;
-  /** The progress of loads into a merging keyspace (chunks.ts), from feature level 5. */
+  /** The progress of loads into a merging keyspace (chunks.ts). */
   readonly loadMarks?:
     | { nextChunk(key: KeyString, load: number): number; markLoad(key: KeyString, load: number, next: number): void }
     | undefined;

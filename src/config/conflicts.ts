@@ -20,13 +20,6 @@ export function afterSwitch(config: LeaderlessKeyspaceConfig): LeaderlessKeyspac
   return { ...config, conflicts: 'merge', switchedFrom: plainRuleOf(config) };
 }
 
-/** The configuration as releases before 0.5 understand it. */
-export function beforeSwitch(config: KeyspaceConfig): KeyspaceConfig {
-  if (!isMerging(config)) return config;
-  const { switchedFrom: _, ...others } = config;
-  return { ...others, conflicts: plainRuleOf(config) };
-}
-
 /** The names of the keyspaces that merge by a topology. Undeclared databases follow the default keyspace. */
 export function mergingIn({ defaultKeyspace, keyspaces }: Topology): ReadonlySet<string> {
   const names = new Set(keyspaces.filter(isMerging).map(({ name }) => name));

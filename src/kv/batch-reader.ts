@@ -194,7 +194,7 @@ export function withoutLargeReceipt(payload: Uint8Array): Uint8Array {
   return rest;
 }
 
-/** True if a leader may append a forwarded batch: it can be applied, and has neither a lead nor lookup hints, which 0.4 trusts. Never throws. */
+/** True if a leader may append a forwarded batch: it can be applied, and has neither a lead nor lookup hints. Never throws. */
 export function validateBatch(payload: Uint8Array): boolean {
   let count = 0;
   try {

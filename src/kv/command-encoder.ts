@@ -53,8 +53,7 @@ function conditionSize(condition: Condition): number {
 }
 
 /**
- * With `hasLeader`, an expiring put gets a kind of its own, so that a replica of 0.1 refuses it instead of storing the
- * key without its expiry.
+ * With `hasLeader`, an expiring put has a kind of its own (command.proto).
  */
 function kindOf(operation: Operation, hasLeader: boolean): number {
   if (operation.op !== 'put') return OPERATION_KINDS.indexOf(operation.op);

@@ -3,6 +3,9 @@
  * Each command states the level that it was written for, so an old entry replays by its own rules, and applying a
  * command raises the group to that level. A level never falls.
  *
+ * This version writes at LOWEST_LEVEL or above. The gates of lower levels decide only how a stored entry is applied, and
+ * what a group does until its leader has raised it.
+ *
  * - 0: releases up to 4495295b. Every replica runs a script from its source in the log.
  * - 1: scripts run at the leader, calls have a budget, Lua has 64-bit integers, and loaded scripts are replicated.
  * - 2: collections.
@@ -19,20 +22,17 @@
 import { LIMITS } from '../base/limits.js';
 import type { Command } from './types.js';
 
+/** The lowest level at which a replica writes: that of the previous release, which every peer supports. */
+export const LOWEST_LEVEL = 8;
+
 /** The feature level from which the leader executes every command with calls before it is logged. */
 export const ADMISSION_LEVEL = 3;
-
-/** The feature level from which replicas are rebuilt from their peers: all members then take part in that protocol. */
-export const REPAIR_LEVEL = 3;
 
 /** The feature level from which the leader may log what commands have written as change sets (change-set.ts). */
 export const CHANGE_SET_LEVEL = 3;
 
 /** The feature level from which the fields of a hash may expire. */
 export const FIELD_EXPIRY_LEVEL = 3;
-
-/** The feature level from which there are function libraries: every possible leader can then run their calls. */
-export const FUNCTIONS_LEVEL = 3;
 
 /** The feature level from which commands have the replies and encodings of Redis 7.4. */
 export const REDIS_7_4_LEVEL = 4;
@@ -58,38 +58,17 @@ export const STREAM_REFERENCES_LEVEL = 5;
 /** The feature level from which groups have private records and an import mode (private-records.ts). */
 export const PRIVATE_RECORDS_LEVEL = 5;
 
-/** The feature level from which a declared keyspace begins only once the system group has recorded it. */
-export const DECLARATIONS_LEVEL = 5;
-
-/** The feature level from which the bound and policy of any keyspace can change at run time. */
-export const ALTERATIONS_LEVEL = 5;
-
 /** The level from which `key.evict` names a revision, and spares the keys that were written after it. */
 export const EVICTION_FENCE_LEVEL = 5;
 
-/** The feature level from which the leader of a `semisync` pair is rebuilt during a removal: the remaining follower can then lead. */
-export const JOINT_FLOOR_LEVEL = 6;
-
-/** The feature level from which a `semisync` epoch has a term id. Earlier releases refuse such an entry. */
-export const EPOCH_ID_LEVEL = 7;
-
-/** The feature level from which a batch may have a lead, which earlier releases would ignore. */
-export const LEAD_LEVEL = 7;
-
 /** The feature level from which there are renewals, queued locks and registrations (LEASES.md). */
 export const LEASES_LEVEL = 7;
-
-/** The feature level from which a user can be denied commands, which earlier releases would let it run. */
-export const DENIALS_LEVEL = 8;
 
 /** The feature level from which a user can have rules about commands and channels, which earlier releases would ignore. */
 export const ACL_RULES_LEVEL = 9;
 
 /** The feature level from which TIME and PUBLISH are calls of their transaction (commands/queued-calls.ts). */
 export const QUEUED_CALLS_LEVEL = 8;
-
-/** The feature level from which a cluster can be archived: every replica then serves its logs. */
-export const ARCHIVE_LEVEL = 8;
 
 /** The feature level from which a merging keyspace has assignments with a comparison (ZADD GT and LT). */
 export const COMPARISONS_LEVEL = 9;

@@ -1,7 +1,7 @@
 import { assert } from '../base/assert.js';
 import type { Revision } from '../base/brand.js';
 import { KvorumError } from '../base/errors/error.js';
-import { RELEASE_0_1, RELEASE_0_2, RELEASE_0_3, RELEASE_0_4, RELEASE_0_6, RELEASE_0_8 } from '../base/releases.js';
+import { RELEASE_0_1, RELEASE_0_3, RELEASE_0_4, RELEASE_0_6, RELEASE_0_8 } from '../base/releases.js';
 import { ByteReader } from './byte-reader.js';
 import { ByteWriter } from './byte-writer.js';
 import { DecodeError } from './decode-error.js';
@@ -28,7 +28,7 @@ import { COLLECTION_TYPES, type Item, type KeyString } from './types.js';
  *     from format 2: the state's time | from format 3: feature level | from format 4: the time's lag |
  *     from format 5: the last revision without lock marks | in format 6: the group's downtime
  *
- * The lowest format that fits is written, so that older versions can read it.
+ * The lowest format from 4 on that fits is written.
  */
 export const PREFIX = { data: 'd', expiry: 'e', fieldExpiry: 'f', element: 'm', session: 's', evicted: 'x' } as const;
 /** The exclusive end of each prefix's range. */
@@ -102,7 +102,6 @@ export interface KvMeta {
 }
 
 const FORMAT = RELEASE_0_1.formats.checkpoint;
-const FORMAT_WITH_TIME = RELEASE_0_2.formats.checkpoint;
 const FORMAT_WITH_LEVEL = RELEASE_0_3.formats.checkpoint;
 const FORMAT_WITH_LAG = RELEASE_0_4.formats.checkpoint;
 const FORMAT_WITH_MARKS = RELEASE_0_6.formats.checkpoint;
@@ -160,10 +159,9 @@ function readTypedItem(reader: ByteReader): Item {
   return Object.assign(readItem(reader), { type });
 }
 
-function formatOf({ downtimeMs, lag = 0, level = 0, timeMs, unmarkedRevision = 0 }: KvMeta): number {
+function formatOf({ downtimeMs, unmarkedRevision = 0 }: KvMeta): number {
   if (downtimeMs !== undefined) return FORMAT_WITH_DOWNTIME;
-  if (unmarkedRevision > 0) return FORMAT_WITH_MARKS;
-  return lag > 0 ? FORMAT_WITH_LAG : level > 0 ? FORMAT_WITH_LEVEL : timeMs > 0 ? FORMAT_WITH_TIME : FORMAT;
+  return unmarkedRevision > 0 ? FORMAT_WITH_MARKS : FORMAT_WITH_LAG;
 }
 
 /** The meta of a state to which no entry was applied. */
@@ -187,9 +185,9 @@ export function encodeMeta(meta: KvMeta): Uint8Array {
   writer.varint(meta.sessionClock);
   writer.varint(meta.evictions);
   writer.varint((meta.hasForgotten ? 1 : 0) + 2 * meta.closed);
-  if (format >= FORMAT_WITH_TIME) writer.varint(timeMs);
-  if (format >= FORMAT_WITH_LEVEL) writer.varint(level);
-  if (format >= FORMAT_WITH_LAG) writer.varint(lag);
+  writer.varint(timeMs);
+  writer.varint(level);
+  writer.varint(lag);
   if (format >= FORMAT_WITH_MARKS) writer.varint(unmarkedRevision);
   if (meta.downtimeMs !== undefined) writer.varint(meta.downtimeMs);
   // The last fields need no format, because a release that ignores them reads the same keys.
@@ -213,10 +211,12 @@ export function decodeMeta(bytes: Uint8Array): KvMeta {
     const flags = reader.varint();
     const timeMs = format === FORMAT ? 0 : reader.varint();
     const level = format >= FORMAT_WITH_LEVEL ? reader.varint() : 0;
+    const lag = format >= FORMAT_WITH_LAG ? reader.varint() : 0;
+    const unmarkedRevision = format >= FORMAT_WITH_MARKS ? reader.varint() : 0;
     const optional = {
       ...(level > 0 && { level }),
-      ...(format >= FORMAT_WITH_LAG && { lag: reader.varint() }),
-      ...(format >= FORMAT_WITH_MARKS && { unmarkedRevision: reader.varint() }),
+      ...(lag > 0 && { lag }),
+      ...(unmarkedRevision > 0 && { unmarkedRevision }),
       ...(format >= FORMAT_WITH_DOWNTIME && { downtimeMs: reader.varint() }),
       ...(!reader.done && { scriptTimeUs: reader.varint() }),
       ...(!reader.done && { awaitsFloor: reader.varint() === 1 }),

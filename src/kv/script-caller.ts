@@ -16,7 +16,7 @@ export interface ScriptCaller {
   readonly database: number;
   /** The client's rights; null if they are unrestricted. */
   readonly rights: ScriptRights | null;
-  /** Set under `lua-number-format 17-digits`. It travels in a field of its own, which releases before 0.6 skip. */
+  /** Set under `lua-number-format 17-digits`. */
   readonly uses17Digits?: true;
   /**
    * The latest TIME that the client's connection was told, in microseconds since 1970, or 0. If present, the caller also

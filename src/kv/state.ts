@@ -511,8 +511,8 @@ export class KvState implements KvReader {
   }
 
   /**
-   * True if the key has expired and awaits removal. Always false at feature level 0: older replicas count such a key
-   * twice once a transaction rewrites it, and a logged script can store that count.
+   * True if the key has expired and awaits removal. Always false at feature level 0: release 0.2 counted such a key
+   * twice once a transaction rewrote it, and a logged script can store that count.
    */
   countsExpired(key: KeyString): boolean {
     if (this.level === 0 || !this.hasExpired) return false;

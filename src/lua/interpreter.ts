@@ -161,7 +161,7 @@ export abstract class Interpreter<Code extends Compiled> {
     const status = lua.exports.lua_pcall(lua.state, argumentCount, 1, HANDLER);
     // Redis has no such limit, so no script expects the error. A script that has caught it is undone as well.
     if (lua.hasRunOut) throw new ScriptOverMemoryLimit();
-    return status === 0 ? this.values.read(server.hasTypedReplies === true) : { error: this.#errorLine(name) };
+    return status === 0 ? this.values.read() : { error: this.#errorLine(name) };
   }
 
   #leave(): void {

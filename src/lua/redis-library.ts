@@ -1,5 +1,5 @@
 import { latin1Slice, latin1ToBytes } from '../../native-like/bytes/index.js';
-import { redisVersionAt } from '../base/redis-version.js';
+import { REDIS_VERSION } from '../base/redis-version.js';
 import { ScriptOverMemoryLimit } from './aborts.js';
 import { ARRAY_STEPS, type FueledLua, type Meter } from './fueled-lua.js';
 import { TYPE, type Address, type LuaState } from './lua-exports.js';
@@ -16,12 +16,6 @@ import type { Values } from './values.js';
 /** The server, as one run of a script sees it. Command names are in lower case. */
 export interface ScriptServer extends SeedSource {
   readonly budget: Meter;
-  /** True if the script's result may have doubles and sets, which every replica must be able to decode. */
-  readonly hasTypedReplies?: boolean;
-  /** True if a script does not get `server`, Valkey's name for the library `redis`. */
-  readonly lacksAlias?: boolean;
-  /** True if scripts lack `os`, as in Redis 7.0. */
-  readonly isRedis70?: boolean;
   /** True if the numbers that scripts pass to commands, and the scores that they read, are formatted as `%.17g`. */
   readonly uses17Digits?: boolean;
   /** Makes write commands fail. Called before a script with the flag `no-writes` starts. */
@@ -33,7 +27,6 @@ export interface ScriptServer extends SeedSource {
   isPermitted(name: string, args: readonly Uint8Array[]): boolean | null;
 }
 
-const REDIS_VERSION = redisVersionAt(Number.POSITIVE_INFINITY);
 const REDIS_VERSION_NUM = REDIS_VERSION.split('.').reduce((sum, part) => 256 * sum + Number(part), 0);
 
 /** The version of Valkey whose scripting interface is offered. */

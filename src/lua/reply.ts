@@ -21,7 +21,7 @@ export type ReplyPairs = readonly (readonly [Reply, Reply])[];
 export type TypedReply =
   /** A flat array in RESP2, a map in RESP3. */
   | { readonly map: ReplyPairs }
-  /** A bulk string in RESP2. `text` replaces the usual format; it occurs from feature level 3 on. */
+  /** A bulk string in RESP2. `text` replaces the usual format. */
   | { readonly double: number; readonly text?: string }
   /** An array in RESP2. */
   | { readonly set: readonly Reply[] }

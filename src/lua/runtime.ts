@@ -13,14 +13,6 @@ interface CompiledScript extends Compiled {
   readonly allowsOom: boolean;
 }
 
-interface LaterGlobal {
-  readonly name: Address;
-  /** The registry reference of its value. */
-  readonly reference: number;
-  /** The last script ran without it. */
-  wasHidden: boolean;
-}
-
 /**
  * The total source size of the scripts that stay compiled. Compiled code is up to about three times as large, and the
  * collector lets the heap double, which stays within RETAINED_BYTES_MAX. BullMQ's 52 scripts have 325 KB.
@@ -31,11 +23,9 @@ const SHEBANG_STEPS = 10;
 const NEWLINE = 10;
 const BYTECODE_MARK = 0x1b;
 
-/** Runs scripts from feature level 1 on, and for reads. All scripts of a thread share one Lua state. */
+/** Runs every script whose source is not in the log. All scripts of a thread share one Lua state. */
 export class ScriptRuntime extends Interpreter<CompiledScript> {
   readonly #names: Readonly<Record<'chunk' | 'keys' | 'args', Address>>;
-  /** The globals that scripts have only from some feature level on. */
-  readonly #later: Readonly<Record<'os' | 'server', LaterGlobal>>;
 
   constructor(module: WasmModule, log: ScriptLog) {
     super(module, log, {
@@ -49,7 +39,6 @@ export class ScriptRuntime extends Interpreter<CompiledScript> {
       keys: lua.pin('KEYS'),
       args: lua.pin('ARGV'),
     };
-    this.#later = { os: this.#laterGlobal('os'), server: this.#laterGlobal('server') };
     this.keep();
   }
 
@@ -64,31 +53,11 @@ export class ScriptRuntime extends Interpreter<CompiledScript> {
       if (typeof code === 'string') return { error: code };
       if (code.isReadOnly) server.forbidWrites();
       if (code.allowsOom) server.ignoreBound?.();
-      this.#hide(this.#later.server, server.lacksAlias === true);
-      this.#hide(this.#later.os, server.isRedis70 === true);
       this.#setGlobalList(this.#names.keys, keys);
       this.#setGlobalList(this.#names.args, args);
       this.lua.exports.lua_rawgeti(this.lua.state, REGISTRY, code.reference);
       return this.invoke(script.sha, 0, server, keys[0]);
     });
-  }
-
-  #laterGlobal(text: string): LaterGlobal {
-    const { exports, state } = this.lua;
-    const name = this.lua.pin(text);
-    this.lua.pushPinned(state, name);
-    exports.lua_rawget(state, GLOBALS_BEHIND_PROXY);
-    return { name, reference: exports.luaL_ref(state, REGISTRY), wasHidden: false };
-  }
-
-  #hide(global: LaterGlobal, isHidden: boolean): void {
-    if (!isHidden && !global.wasHidden) return;
-    const { exports, state } = this.lua;
-    this.lua.pushPinned(state, global.name);
-    if (isHidden) exports.lua_pushnil(state);
-    else exports.lua_rawgeti(state, REGISTRY, global.reference);
-    exports.lua_rawset(state, GLOBALS_BEHIND_PROXY);
-    global.wasHidden = isHidden;
   }
 
   #setGlobalList(name: Address, list: readonly Uint8Array[]): void {

@@ -35,7 +35,6 @@ export class Values {
   /** Copies of the long strings in the reply that is being read. The script's result keeps their addresses valid. */
   #copies: Map<Address, Uint8Array> | null = null;
   #replyBytes = 0;
-  #isTyped = false;
 
   constructor(lua: FueledLua) {
     this.#lua = lua;
@@ -120,10 +119,8 @@ export class Values {
 
   /**
    * Reads a script's result from the top of the stack. Throws ScriptOverMemoryLimit if it is larger than a script's memory.
-   * Without `isTyped`, doubles and sets get their RESP2 shape.
    */
-  read(isTyped: boolean): Reply {
-    this.#isTyped = isTyped;
+  read(): Reply {
     this.#replyBytes = 0;
     try {
       return this.#value(0);
@@ -223,12 +220,12 @@ export class Values {
     if (this.#pushField(fields.double, TYPE.number)) {
       const value = lua.numberAt(lua.state, -1);
       lua.charge(formattingSteps(value, 17));
-      return this.#isTyped ? { double: value } : untyped({ double: value }, this.formatDouble);
+      return { double: value };
     }
     if (this.#pushField(fields.map, TYPE.table)) return { map: this.#pairs(depth) };
     if (this.#pushField(fields.set, TYPE.table)) {
       const set = this.#pairs(depth).map(([key]) => key);
-      return this.#isTyped ? { set } : set;
+      return { set };
     }
     if (this.#pushField(fields.big_number, TYPE.string)) return this.#bytes();
     if (!this.#pushField(fields.verbatim_string, TYPE.table)) return undefined;

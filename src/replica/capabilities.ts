@@ -1,5 +1,4 @@
 import type { EngineName } from '../config/topology.js';
-import { MERGE_LEVEL } from '../kv/feature-level.js';
 import { LEVELS, type Capabilities, type Consistency, type Keyspace } from './keyspace.js';
 
 /**
@@ -82,6 +81,6 @@ export function runsCalls(keyspace: Pick<Keyspace, 'can' | 'leaderless'>): boole
 
 /** The remedy in the refusal of a request that needs `runsCalls`, or `can.order`. */
 export const ADVICE = {
-  calls: `Set conflicts: merge (feature level ${MERGE_LEVEL}), or use a raft keyspace`,
+  calls: 'Set conflicts: merge, or use a raft keyspace',
   order: 'Use a raft keyspace',
 } as const;

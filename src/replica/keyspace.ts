@@ -199,7 +199,7 @@ export interface Keyspace {
   /** The capabilities of the keyspace's engine. */
   readonly can: Capabilities;
   /** `keyBytesCeiling` bounds the keys that exist, whatever the option was when they were written. */
-  readonly limits: { readonly keyBytes: number; readonly valueBytes: number; readonly keyBytesCeiling?: number };
+  readonly limits: { readonly keyBytes: number; readonly valueBytes: number };
   /** The consistency of reads that specify none; /admin/read-policy changes it at run time. */
   defaultConsistency: Consistency;
   /**

@@ -100,11 +100,6 @@ export type LimitWait = (wait: Promise<void> | null) => Promise<void> | null;
 
 /** The scripts of SCRIPT LOAD, for the whole cluster. Hashes are in lower case. */
 export interface ScriptControl {
-  /**
-   * Whether scripts are stored in the system group. Until all replicas are upgraded, loads use a keyspace's log
-   * instead.
-   */
-  readonly isEnabled: boolean;
   /** Whether the script is stored, as far as this replica has applied. */
   has(sha: string): boolean;
   /** Copies a stored script into the local cache. Returns false if it is not stored. */
@@ -127,16 +122,13 @@ export interface DatabaseControl {
   /** Resolves when this replica has the database's keyspace, if its creation was acknowledged anywhere. */
   confirm(database: number): Promise<void>;
   /**
-   * Creates the keyspace of an unwritten database; resolves when this replica serves it. Rejects with no_leader, or
-   * unsupported_operation during a rolling upgrade.
+   * Creates the keyspace of an unwritten database; resolves when this replica serves it. Rejects with no_leader.
    */
   create(database: number): Promise<void>;
 }
 
 /** The values of CONFIG SET, for the whole cluster. */
 export interface SettingControl {
-  /** Whether values are stored, which begins when all replicas are upgraded. */
-  readonly isEnabled: boolean;
   /** The values that this replica has applied, by the name of their setting. */
   readonly stored: ReadonlyMap<string, StoredSetting>;
   /** Calls `listener` when `stored` has changed; returns a function that unsubscribes. */

@@ -100,12 +100,6 @@ export class Sessions {
     return { verdict: 'duplicate', result: kept.result };
   }
 
-  /** Whether the client's last command had this sequence number and digest. Changes nothing. */
-  isLast(client: KeyString, seq: number, digest: () => number): boolean {
-    const kept = this.#live.get(client);
-    return kept?.seq === seq && kept.digest === digest();
-  }
-
   /** Caches the result of an admitted command, and evicts other sessions to stay within the bounds. */
   remember(client: KeyString, seq: number, digest: number, result: Uint8Array): void {
     assert(!this.#evicted.has(client), 'an evicted session executes nothing');

@@ -26,7 +26,6 @@ import { LightTransaction } from '../commands/light-transaction.js';
 import { EVENTS_MAX, type StagedTransaction } from '../commands/transaction.js';
 import type { CacheBudget } from '../kv/cache.js';
 import { DirectWrites } from '../kv/collections/direct-writes.js';
-import { givenClientId, sessionKey } from './client-ids.js';
 import type { DecodedCommand } from '../kv/command-decoder.js';
 import { digestCommand } from './command-digest.js';
 import { CommandFailure, failureOf } from '../kv/containment.js';
@@ -325,20 +324,6 @@ export class KvStateMachine {
     if (this.#work < this.#progressAt) return;
     this.#progressAt = this.#work + PROGRESS_WORK;
     this.#state.onProgress?.();
-  }
-
-  /**
-   * Returns the command to propose for `command`. Earlier releases keyed a session by the client's id without its user.
-   * A retry of the last command of such a session gets that id, and so is answered as a duplicate; nothing can execute
-   * under it.
-   */
-  asRetry(command: Command): Command {
-    if (command.session === undefined) return command;
-    const { seq } = command.session;
-    const clientId = givenClientId(command.session.clientId);
-    if (clientId === command.session.clientId) return command;
-    const isRetry = this.#sessions.isLast(sessionKey(clientId), seq, () => digestCommand(command));
-    return isRetry ? { ...command, session: { clientId, seq } } : command;
   }
 
   /** Allows blind puts (see KvState) until `settle`, for entries that no client waits for. */

@@ -14,15 +14,14 @@ import { DATA_DIR, isDirectoryGone, lockDataDirectory } from './data-directory.j
 import { bytesToSpare, fileBytesMaxOf, spaceLeft, UNBOUNDED_SPACE, type SpaceLeft } from './disk-limits.js';
 import { namesIn, readFileSync, type FileSystem, type DirectoryLock } from './file-system.js';
 import {
-  allowsRuns,
   checkBootstrapStep,
   checkIdentity,
   completeIdentity,
   hasChecksum,
   IDENTITY_FILE,
   readIdentity,
+  upgradedIdentity,
   withFeatureLevel,
-  withRunsFormat,
   writeIdentity,
   type IdentityFile,
 } from './identity.js';
@@ -51,7 +50,6 @@ import { checkLogOwner, segmentNames } from './wal/replay.js';
 import type { StorageLogger } from './wal/recovery.js';
 import { identityOf, mintedBy, nextBoot, renewed, type WritingRecord } from './writer-identity.js';
 import { NO_REPAIR, type RepairRecord } from './repair-record.js';
-import { RELEASE_0_5 } from '../base/releases.js';
 import { queueMicrotask } from '../base/timers.js';
 
 export interface StorageOptions {
@@ -157,7 +155,7 @@ async function openLocked(options: StorageOptions, fs: FileSystem, lock: Directo
   });
   try {
     const checkpoints = openCheckpoints(options, log, { damage, failures }, stores);
-    const file = await migrate(options, fs, settleIdentity(options, fs, found, log), checkpoints);
+    const file = await migrate(options, fs, settleIdentity(options, fs, found, log), log, checkpoints);
     const mint = options.mintWriterId ?? mintedBy(clock ?? systemClock);
     const { wrapCheckpoint } = options;
     const opened = { fs, dir, file, fsync, mint, log, lock, reserve, failures, checkpoints, wrapCheckpoint };
@@ -225,22 +223,33 @@ function openCheckpoints(
   });
 }
 
-/** Brings the directory of an older release to the current format, and returns its identity. */
+/** Brings the directory of an older release to the current format and the lowest feature level, and returns its identity. */
 async function migrate(
   options: StorageOptions,
   fs: FileSystem,
   file: IdentityFile,
+  log: SegmentedLog,
   checkpoints: CheckpointDirectory,
 ): Promise<IdentityFile> {
-  const current = allowsRuns(file) ? file : withRunsFormat(file);
+  const current = upgradedIdentity(file, isUsed(log));
+  let written = file;
+  const record = (): void => {
+    if (written !== current) writeIdentity(fs, options.dir, (written = current));
+  };
   await checkpoints.migrate({
     freeBytes: () => measure(options)?.freeBytes ?? 0,
-    onBegin: () => {
-      if (current !== file) writeIdentity(fs, options.dir, current);
-    },
+    onBegin: record,
     logger: options.logger ?? (() => undefined),
   });
+  record(); // Without LMDB files no copy has begun.
   return current;
+}
+
+/** Whether the log holds records on which peers may rely. */
+function isUsed({ recovered }: SegmentedLog): boolean {
+  return [...recovered.values()].some(
+    ({ hardState, baseIndex, entries }) => hardState !== null || baseIndex > 0 || entries.length > 0,
+  );
 }
 
 /** Assigns an id to a data directory that has none, and records the layouts of its keyspaces. */
@@ -250,9 +259,7 @@ function settleIdentity(
   found: IdentityFile | null,
   log: SegmentedLog,
 ): IdentityFile {
-  const used = [...log.recovered.values()].some(
-    ({ hardState, baseIndex, entries }) => hardState !== null || baseIndex > 0 || entries.length > 0,
-  );
+  const used = isUsed(log);
   if (found === null && (used || namesIn(fs, join(dir, DATA_DIR.checkpoint)).length > 0)) {
     // IDENTITY is written before the log is used, so it was deleted, along with the id that peers know.
     throw new DirectoryDamage(
@@ -262,8 +269,7 @@ function settleIdentity(
     );
   }
   const named = completeIdentity(found, identity, used, mintDirectoryId ?? randomDirectoryId);
-  const mayHaveMerged = (named.featureLevel ?? 0) >= RELEASE_0_5.level;
-  const layouts = wanted && layoutsAfter(dir, named.layouts ?? [], keptGroups(fs, dir, log), wanted, mayHaveMerged);
+  const layouts = wanted && layoutsAfter(dir, named.layouts ?? [], keptGroups(fs, dir, log), wanted);
   const file =
     layouts === undefined || JSON.stringify(layouts) === JSON.stringify(named.layouts) ? named : { ...named, layouts };
   if (file !== found || !hasChecksum(fs, dir)) writeIdentity(fs, dir, file);

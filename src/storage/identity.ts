@@ -6,6 +6,7 @@ import { replicaId } from '../base/brand.js';
 import { isNumberClaim, type NumberClaim } from '../base/databases.js';
 import { KvorumError } from '../base/errors/error.js';
 import { RELEASE_0_3 } from '../base/releases.js';
+import { LOWEST_LEVEL } from '../kv/feature-level.js';
 import { VERSION } from '../version.js';
 import { DirectoryDamage } from './damage.js';
 import { readFileSync, replaceFileSync, type FileSystem } from './file-system.js';
@@ -15,10 +16,7 @@ import { readWriting, type WritingRecord } from './writer-identity.js';
 import { isRepairRecord, type RepairRecord } from './repair-record.js';
 
 export const IDENTITY_FILE = 'IDENTITY';
-/**
- * The format of a data directory that may hold runs and use feature level 1, which versions before 0.3 refuse. A new
- * directory has it from the start, and one of an older version gets it before its migration.
- */
+/** The format of a new data directory. One of an older version gets it before its migration. */
 const RUNS_FORMAT_VERSION = RELEASE_0_3.formats.identity;
 
 /** Begins the value of the field `checksum`, and reveals that field even if its key is damaged. */
@@ -41,7 +39,7 @@ export interface IdentityFile {
   readonly layouts?: readonly StoredKeyspace[];
   /** The database numbers of a cluster without a system group. Malformed ones are left out, since peers state them again. */
   readonly numberClaims?: readonly NumberClaim[];
-  /** The feature level that the data may use; absent means 0. */
+  /** The feature level that the data may use; absent until all members have been up (ClusterLevel). */
   readonly featureLevel?: number;
   /** The heap limit that each peer has last reported; absent if none has. */
   readonly peerHeapsMiB?: Readonly<Record<string, number>>;
@@ -139,7 +137,18 @@ export function withFeatureLevel(file: IdentityFile, featureLevel: number): Iden
   return { ...withRunsFormat(file), featureLevel };
 }
 
-export function withRunsFormat(file: IdentityFile): IdentityFile {
+/**
+ * Gives a directory the current format, and at least the lowest feature level if an older version has used it. From then on
+ * such a version refuses the directory. Returns `file` itself if nothing changes.
+ */
+export function upgradedIdentity(file: IdentityFile, isUsed: boolean): IdentityFile {
+  const { createdBy, featureLevel = 0 } = file;
+  const hasServed = featureLevel > 0 || (isUsed && createdBy !== VERSION);
+  if (hasServed && featureLevel < LOWEST_LEVEL) return withFeatureLevel(file, LOWEST_LEVEL);
+  return allowsRuns(file) ? file : withRunsFormat(file);
+}
+
+function withRunsFormat(file: IdentityFile): IdentityFile {
   return { ...file, formatVersion: RUNS_FORMAT_VERSION, createdBy: VERSION };
 }
 

@@ -12,21 +12,19 @@ export interface StoredKeyspace extends KeyspaceLayout {
 /**
  * Returns the layouts to record when a data directory is opened with the keyspaces `wanted`, given the `recorded`
  * layouts and the `groups` that have data. Throws data_dir_mismatch if a keyspace was stored with another layout or
- * engine, or cannot take the wanted `conflicts`. `mayHaveMerged`: the directory's feature level allows merge batches.
+ * engine, or cannot take the wanted `conflicts`.
  */
 export function layoutsAfter(
   dir: string,
   recorded: readonly StoredKeyspace[],
   groups: readonly GroupId[],
   wanted: readonly StoredKeyspace[],
-  mayHaveMerged = false,
 ): readonly StoredKeyspace[] {
   const kept = new Set(groups.map((group) => parseGroupId(group).keyspace));
   const stored = recorded.filter(({ name }) => kept.has(name));
   for (const layout of wanted) {
     const before = stored.find(({ name }) => name === layout.name) ?? layoutOfGroups(layout.name, groups);
-    const problem =
-      before === null ? null : (differenceOf(before, layout) ?? switchProblemOf(before, layout, mayHaveMerged));
+    const problem = before === null ? null : (differenceOf(before, layout) ?? switchProblemOf(before, layout));
     if (problem !== null)
       throw new KvorumError('data_dir_mismatch', `${dir} holds keyspace ${layout.name}, which ${problem}`);
   }
@@ -69,9 +67,9 @@ export function ruleOf(stored: StoredKeyspace | undefined): string | undefined {
 }
 
 /** Describes why the keyspace cannot be switched to or from `conflicts: merge` as wanted; null if it can. */
-function switchProblemOf(stored: StoredKeyspace, wanted: StoredKeyspace, mayHaveMerged: boolean): string | null {
+function switchProblemOf(stored: StoredKeyspace, wanted: StoredKeyspace): string | null {
   if (wanted.conflicts !== 'merge') {
-    if (stored.conflicts !== 'merge' || !mayHaveMerged) return null;
+    if (stored.conflicts !== 'merge') return null;
     return (
       `has \`conflicts: merge\`, and cannot be switched back to ${wanted.conflicts}. Put \`merge\` back, and copy the keys into a new ` +
       'keyspace with `kvorum backup` and `kvorum restore`'

@@ -19,8 +19,7 @@ import type { Loan } from '../kv/records.js';
 
 /** One record of the write-ahead log, which all groups of a replica share. */
 export type LogRecord =
-  /** A log entry. `compressed` is given for origin logs, whose payloads do not reveal a compressed batch. */
-  | { readonly kind: 'entry'; readonly group: GroupId; readonly entry: Entry; readonly compressed?: boolean }
+  | { readonly kind: 'entry'; readonly group: GroupId; readonly entry: Entry }
   | {
       readonly kind: 'hardState';
       readonly group: GroupId;
@@ -356,7 +355,7 @@ export interface Storage {
   readonly history: string | null;
   /** Durably stores or erases the history id. Throws storage_failed. */
   recordHistory(history: string | null): void;
-  /** The feature level that the log and the checkpoints may use. */
+  /** The recorded feature level; 0 in a new directory, until all members have been up. */
   readonly featureLevel: number;
   /** Durably raises the feature level, after which older versions refuse the directory. Throws storage_failed. */
   recordFeatureLevel(level: number): void;
@@ -417,7 +416,7 @@ export interface Storage {
   /**
    * Moves a group's checkpoint to `set-aside/` and voids its logs and hard state, so that it is a new group under the
    * same id. Its member must be closed, and so must its store unless that has no mark. If a crash comes before the next
-   * append completes, the group may be found damaged instead. Needs feature level 3. Throws storage_failed.
+   * append completes, the group may be found damaged instead. Throws storage_failed.
    */
   setAside(group: GroupId): void;
   /**

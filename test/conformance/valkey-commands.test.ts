@@ -1,8 +1,7 @@
 /** The commands and options that are newer than Redis 7.0, compared with Valkey 9. Geo, hashes and functions have own files. */
 import { Redis } from 'ioredis';
 import t from 'tap';
-import { redisVersionAt } from '../../src/base/redis-version.js';
-import { SUPPORTED_LEVEL } from '../../src/state-machine/supported-level.js';
+import { REDIS_VERSION } from '../../src/base/redis-version.js';
 import { compareWithValkey, sorted, type Draw, type Words } from '../fixtures/compare-types.js';
 import { containing } from '../fixtures/patterns.js';
 import { startValkeyServer } from '../fixtures/redis-server.js';
@@ -108,7 +107,7 @@ t.test('every command of the version that INFO reports is offered or refused by 
   const theirs = new Redis({ port: valkey.port });
   t.teardown(() => theirs.disconnect());
   const { client } = await openRespSession(t);
-  const version = redisVersionAt(SUPPORTED_LEVEL);
+  const version = REDIS_VERSION;
   t.matchStrict(await client.ask('INFO', 'server'), containing(`redis_version:${version}\r\n`));
   const names = namesUpTo((await theirs.call('COMMAND', 'DOCS')) as Docs, version);
   t.ok(names.length > 300, `${names.length} names`);

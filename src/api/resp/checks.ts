@@ -1,10 +1,8 @@
 import { LIMITS } from '../../base/limits.js';
 import { isScript } from '../../commands/scripts.js';
 import { CALLS, keySizeError, valueSizeError, type SizeLimits } from '../../commands/table.js';
-import { ADMISSION_LEVEL } from '../../kv/feature-level.js';
-import { levelOf, type Client } from './client.js';
-import { LOOKUPS_MAX, UNTIL_UPGRADED } from './limits.js';
-import { writes, type CommandMetadata } from './metadata.js';
+import { LOOKUPS_MAX } from './limits.js';
+import { type CommandMetadata } from './metadata.js';
 import { Refusal, tooLarge } from './replies.js';
 import type { Request } from './request.js';
 
@@ -27,12 +25,10 @@ export function checkLookups(request: Request): Refusal | null {
 }
 
 /** Refuses more than LIMITS.unmeteredArguments arguments, except for the commands whose work a budget meters. */
-export function tooManyArguments(client: Client, command: CommandMetadata, count: number): Refusal | null {
+export function tooManyArguments(command: CommandMetadata, count: number): Refusal | null {
   if (count <= LIMITS.unmeteredArguments) return null;
   const { name } = command;
   const reason = `it has ${count} arguments, the limit is ${LIMITS.unmeteredArguments}`;
   const isMetered = CALLS.has(name) || (isScript(name) && name !== 'script');
-  if (!isMetered) return tooLarge(`${reason} for ${name.toUpperCase()}`);
-  const isLogged = writes(command) || client.transaction !== null;
-  return isLogged && levelOf(client) < ADMISSION_LEVEL ? tooLarge(`${reason} ${UNTIL_UPGRADED}`) : null;
+  return isMetered ? null : tooLarge(`${reason} for ${name.toUpperCase()}`);
 }

@@ -9,7 +9,6 @@ import { heapOfRequest, tooMuchHeap, UNCOUNTED_BYTES } from './argument-heap.js'
 import { Blocked } from './blocked.js';
 import { tooManyArguments } from './checks.js';
 import { findCommand, fullName, unknownCommand } from './command-lookup.js';
-import { possibleLevelOf } from './commands/availability.js';
 import type {
   AnyReadCommand,
   LaterCommand,
@@ -88,10 +87,7 @@ export class Dispatcher {
     if (command === undefined) {
       this.#abort();
       connection.replies.refuse(null, unknownCommand(request), nowMs, true);
-    } else if (
-      !arityMatches(command.arity, request.count) &&
-      !admitsLastWord(command, request.argumentsAfter(0), possibleLevelOf(connection))
-    ) {
+    } else if (!arityMatches(command.arity, request.count) && !admitsLastWord(command, request.argumentsAfter(0))) {
       this.#abort();
       connection.replies.refuse(command, wrongArity(command.name), nowMs, true);
     } else {
@@ -161,7 +157,7 @@ export class Dispatcher {
     if (bytes <= UNCOUNTED_BYTES) return true;
     const { argumentHeap } = server;
     const refusal =
-      tooManyArguments(connection, command, request.count) ??
+      tooManyArguments(command, request.count) ??
       (bytes > argumentHeap.limitBytes ? tooMuchHeap(argumentHeap.limitBytes) : null);
     if (refusal !== null || isQueued(connection, command)) return refusal ?? true;
     // The checks of such a command are too slow to be repeated while it waits for earlier ones.
@@ -212,7 +208,6 @@ export class Dispatcher {
   #holds(command: RespCommand): boolean {
     if (this.#isPrepared || (command.before === undefined && command.group !== 'scripting')) return false;
     const connection = this.#connection;
-    if (command.needsBefore?.(connection.request) === false) return false;
     // The `before` of a command that is not ready must not overtake the commands that it waits for.
     if (command.kind === 'write' && command.isReady?.(connection, connection.replies.pending) === false) return true;
     const settling = connection.server.router.featureLevel?.settling ?? awaitOwnMessages(connection, command);

@@ -1,5 +1,3 @@
-import { DATABASES_LEVEL } from '../../base/databases.js';
-import { KvorumError } from '../../base/errors/error.js';
 import type { SettingControl } from '../../replica/system-control.js';
 import type { ServerView } from './client.js';
 import { SETTINGS } from './commands/settings.js';
@@ -31,18 +29,11 @@ export class LastingSettings implements SettingChanges {
   }
 
   confirmStorable(): Promise<void> | null {
-    const { featureLevel, system } = this.#host.router;
+    const { system } = this.#host.router;
     if (system === undefined) return null;
-    const confirm = async (): Promise<void> => {
-      await new Promise((onReadable, reject) => {
-        system.group.read('linearizable', { onReadable, onError: (_token, error) => reject(error) }, 0);
-      });
-      await featureLevel?.settling;
-      if (system.settings.isEnabled) return;
-      const detail = `CONFIG SET needs feature level ${DATABASES_LEVEL}. Down or older: ${featureLevel?.waitsFor.join(', ')}`;
-      throw new KvorumError('unsupported_operation', detail);
-    };
-    return confirm();
+    return new Promise((resolve, reject) => {
+      system.group.read('linearizable', { onReadable: () => resolve(), onError: (_token, error) => reject(error) }, 0);
+    });
   }
 
   set(values: Values): Promise<void> | null {

@@ -1,5 +1,4 @@
 import { LIMITS } from '../../base/limits.js';
-import { ADMISSION_LEVEL } from '../../kv/feature-level.js';
 import { SUBSCRIPTION_LIMITS, type SubscriptionLimits } from '../../replica/streams/pubsub/costs.js';
 import { memoryLimitBytes } from './memory.js';
 import type { PushLimits } from './push-limit.js';
@@ -71,9 +70,6 @@ export const LARGE_LISTINGS_MAX = 2;
  */
 export const SERVER_COMMANDS_MAX = 64;
 export const SERVER_ARGUMENTS_MAX = 2 * LOOKUPS_MAX;
-
-/** The end of the error for a limit that holds only until the cluster reaches ADMISSION_LEVEL. */
-export const UNTIL_UPGRADED = `until every replica runs this version (feature level ${ADMISSION_LEVEL})`;
 
 /** The bounds of redis-server, beyond which input is a protocol error. A discarded request may have any size. */
 export const PROTOCOL_LIMITS = {

@@ -1,8 +1,6 @@
 import { KvorumError } from '../../base/errors/error.js';
-import { isMoveKeyOf05 } from '../../base/legacy-move-keys.js';
 import type { Scheduler } from '../../base/scheduler.js';
-import type { Keyspace, Router } from '../../replica/router.js';
-import { hasPrivateRecords } from '../../replica/routing/collection-load.js';
+import type { Keyspace } from '../../replica/router.js';
 import { groupsOf } from '../../replica/routing/keyspace-admin.js';
 import { mayCarryEvents } from '../../base/event-channels.js';
 import type { PubSub } from '../../replica/streams/pubsub/pubsub.js';
@@ -15,7 +13,6 @@ import type { ClientSubscriber } from './subscriber.js';
 const CHECK_MS = 250;
 
 interface Host {
-  readonly router: Pick<Router, 'featureLevel'>;
   readonly scheduler: Pick<Scheduler, 'every'>;
   readonly databases: readonly (Keyspace | undefined)[];
   readonly pubsub: PubSub;
@@ -45,7 +42,6 @@ export class Notifications {
         const keyspace = host.databases[database];
         return keyspace !== undefined && groupsOf(keyspace)[partition]?.feed !== undefined;
       },
-      isHidden: (key) => isMoveKeyOf05(key) && !hasPrivateRecords(host.router),
       onGap: (database) => this.#dismissSubscribers(database),
     };
     this.#stopTimer = host.scheduler.every(CHECK_MS, () => {

@@ -2,13 +2,12 @@ import { Buffer } from 'node:buffer';
 import type { Revision } from '../../base/brand.js';
 import { LIMITS } from '../../base/limits.js';
 import type { Share } from '../../base/shares.js';
-import { ADMISSION_LEVEL, callsMax } from '../../kv/feature-level.js';
 import type { CallRequest, Guard, KeyString, KvReader } from '../../kv/types.js';
 import type { ChangeFeed } from '../../replica/change-feed.js';
 import type { Keyspace } from '../../replica/router.js';
 import { MergedReader } from '../../replica/routing/partitioned/merged-reader.js';
 import { heapOfRequest, tooMuchHeap } from './argument-heap.js';
-import { SERVER_ARGUMENTS_MAX, SERVER_COMMANDS_MAX, UNTIL_UPGRADED, type RespLimits } from './limits.js';
+import { SERVER_ARGUMENTS_MAX, SERVER_COMMANDS_MAX, type RespLimits } from './limits.js';
 import { needsMemory, writes, type CommandMetadata } from './metadata.js';
 import { QueuedArguments } from './queued-arguments.js';
 import { overShare, Refusal, tooLarge } from './replies.js';
@@ -136,7 +135,7 @@ export class Transaction {
   }
 
   /** Accounts for a request that is about to be queued, or refuses it if the transaction would exceed a limit. */
-  reserve(command: CommandMetadata, request: Request, level: number): Refusal | null {
+  reserve(command: CommandMetadata, request: Request): Refusal | null {
     this.writes ||= writes(command);
     this.mayPublish ||= command.group === 'pubsub' || command.group === 'scripting';
     this.isOrdered ||= command.group === 'pubsub' || command.name === 'time';
@@ -146,16 +145,11 @@ export class Transaction {
     for (let at = 1; at < request.count; at++) this.#bytes += request.byteLength(at);
     this.argumentCount += request.count;
     this.heapBytes += heapOfRequest(command, request);
-    const { argumentHeapBytes, arguments: countMax, transactionBytes } = this.#limits;
-    if (this.queued.length >= callsMax(level)) {
-      return tooLarge(`a transaction has at most ${callsMax(level)} commands ${UNTIL_UPGRADED}`);
-    }
+    const { argumentHeapBytes, arguments: countMax } = this.#limits;
     if (this.#bytes > LIMITS.commandBytes || this.argumentCount > countMax) {
       return tooLarge(`a transaction has at most ${LIMITS.commandBytes} bytes and ${countMax} arguments`);
     }
-    // Below ADMISSION_LEVEL no leader protects the replicas that decode the transaction.
-    const heapBytesMax = Math.min(argumentHeapBytes, level < ADMISSION_LEVEL ? transactionBytes / 4 : Infinity);
-    return this.heapBytes > heapBytesMax ? tooMuchHeap(heapBytesMax) : null;
+    return this.heapBytes > argumentHeapBytes ? tooMuchHeap(argumentHeapBytes) : null;
   }
 
   /** Queues a call with the words of `request` from `first` on, behind the arguments of `head`. */
@@ -284,7 +278,7 @@ export class Watches implements Watcher {
 
   /** Watches all of the keys, or refuses all. A key that is already watched keeps its first revision. */
   add({ keyspace, openMemory, watched }: WatchContext, keys: readonly KeyString[], reader: KvReader): Refusal | null {
-    const added = new Set(storableKeys(keys, keyspace.limits).filter((key) => key !== '' && !this.#guards.has(key)));
+    const added = new Set(storableKeys(keys).filter((key) => key !== '' && !this.#guards.has(key)));
     if (this.#guards.size + added.size > LIMITS.batchOperations) {
       return new Refusal(`ERR A connection watches at most ${LIMITS.batchOperations} keys`, 'too_many_operations');
     }

@@ -48,7 +48,7 @@ export interface SemisyncOptions {
    */
   readonly volatile?: boolean;
   /** Whether a new leader writes a term id into its no-op (../log/term-starts.ts). Default: it does not. */
-  readonly hasTermIds?: () => boolean;
+  readonly hasTermIds?: boolean;
   /** The regions of the members, for relaying; absent if all are in one region. */
   readonly regions?: Regions | undefined;
   /**

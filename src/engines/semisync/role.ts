@@ -73,7 +73,7 @@ export function becomeLeader(state: SemisyncState, header: EpochHeader): void {
   state.heartbeatElapsed = options.heartbeatTicks; // The next tick sends a heartbeat to all.
   state.epochStartIndex = indexAfter(log.lastIndex);
   const payload = encodeEpochHeader(header);
-  appendOwn(state, 'noop', options.hasTermIds?.() === true ? withTermId(payload, options.prng) : payload);
+  appendOwn(state, 'noop', options.hasTermIds === true ? withTermId(payload, options.prng) : payload);
 }
 
 /** Leader: the initial progress of a follower, to be probed at the end of the log. */

@@ -1,6 +1,5 @@
 import { KvorumError } from '../../base/errors/error.js';
 import type { Bound, BoundOptions, BoundStatus } from '../../base/eviction.js';
-import { RELEASE_0_6 } from '../../base/releases.js';
 import type { KeyspaceConfig } from '../../config/topology.js';
 import type { PartitionSize, SizeQuery, SizeReport } from '../../engines/messages.js';
 import { UseSketch, type UseTime } from '../../kv/eviction/use-sketch.js';
@@ -18,7 +17,6 @@ const WINDOW = { share: 1 / 64, bytesMin: 16 * 1024 } as const;
 export interface AccountHost extends UseTime, RoundHost {
   /** False until the replica has caught up with the system group. A bound that was since raised would delete keys. */
   readonly isCurrent: boolean;
-  readonly level: number;
   /** The memory that the replica's thread uses. */
   readonly memoryBytes: number;
   /** The size of the checkpoints and logs of a keyspace whose engine does not count stored bytes. */
@@ -162,14 +160,12 @@ export class KeyspaceAccount {
     const { bytes, exhausted, importing, known } = ledger.totals;
     if (importing > 0) return false;
     if (isSoft === true) return this.#host.memoryBytes > maxBytes && EMPTY_BYTES + this.#storedBytes > maxBytes;
-    return bytes > this.#roomOf(ledger) && (exhausted === known || policy === 'noeviction');
+    return bytes > this.#room && (exhausted === known || policy === 'noeviction');
   }
 
-  /** The bytes that the partitions of known size may store. A leader of 0.5 reports no size, and keeps an even share. */
-  #roomOf(ledger: Ledger): number {
-    if (this.bound === null || !this.#host.isCurrent) return Number.POSITIVE_INFINITY;
-    const unreported = this.#host.level < RELEASE_0_6.level ? ledger.partitions - ledger.totals.known : 0;
-    return this.bound.maxBytes * (1 - unreported / ledger.partitions);
+  /** The bytes that the partitions may store. */
+  get #room(): number {
+    return this.bound === null || !this.#host.isCurrent ? Number.POSITIVE_INFINITY : this.bound.maxBytes;
   }
 
   /** Takes the keyspace's definition. `config` is absent for an unwritten database. */
@@ -218,9 +214,9 @@ export class KeyspaceAccount {
     return { ledger, holders, confirmations };
   }
 
-  /** A leader needs no confirmation of its own size, and a leader of 0.5 gives none. */
+  /** A leader needs no confirmation of its own size. */
   #confirmsSizes({ partitions }: Ledger): boolean {
-    return partitions > 1 && this.#host.level >= RELEASE_0_6.level;
+    return partitions > 1;
   }
 
   /** Registers the local member of a partition, which replaces an earlier one. */
@@ -237,11 +233,11 @@ export class KeyspaceAccount {
       holders.delete(partition);
       ledger.count(partition, null);
     };
-    const limitBytes = (): number => ledger.limitOf(partition, this.#roomOf(ledger));
+    const limitBytes = (): number => ledger.limitOf(partition, this.#room);
     const limitBy = (confirmed: Ledger | null): number => {
       const size = ledger.countOf(partition);
       if (confirmed === null || size === undefined) return Number.POSITIVE_INFINITY;
-      return Math.max(limitBytes(), confirmed.limitBeside(size, this.#roomOf(ledger)));
+      return Math.max(limitBytes(), confirmed.limitBeside(size, this.#room));
     };
     const confirm: PartitionAccount['confirm'] = (then) =>
       layout.confirmations.request((confirmed) => then(() => limitBy(confirmed)));
@@ -257,7 +253,7 @@ export class KeyspaceAccount {
   /** A quiescent partition may have to make room for the writes to another one. */
   #wakeEvictors(layout: Layout): void {
     const { holders, ledger } = layout;
-    const room = this.#roomOf(ledger);
+    const room = this.#room;
     if (ledger.totals.bytes <= room || !this.evicts) return;
     const division = ledger.divide(room);
     if (division === layout.wokenFor) return;

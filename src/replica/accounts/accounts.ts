@@ -5,7 +5,6 @@ import { policyNamed, type Bound, type BoundOptions, type EvictionPolicy } from 
 import type { Prng } from '../../base/prng.js';
 import { memoryOf, redisSettingsOf, settingsInForce } from '../../config/redis-options.js';
 import type { KeyspaceConfig, Topology } from '../../config/topology.js';
-import { EVICTION_LEVEL } from '../../kv/feature-level.js';
 import { KeyspaceAccount, type AccountHost, type Query } from './account.js';
 import { optionsInForce, type Alteration, type Definition } from './alterations.js';
 import type { Confirmations } from './confirmations.js';
@@ -17,7 +16,6 @@ export interface AccountsOptions {
   readonly topology: Pick<Topology, 'keyspaces'> & Partial<Pick<Topology, 'redis'>>;
   readonly hasSystemGroup: boolean;
   readonly startMs: number;
-  readonly level: { readonly current: number };
   readonly requestTimeoutMs: number;
   /** Draws the first id of a round. */
   readonly prng: Pick<Prng, 'uint32'>;
@@ -53,7 +51,6 @@ export class Accounts implements AccountHost {
   /** `maxmemory` and its policy as the cluster has stored them, and as they hold at the Redis port, if there is one. */
   #stored: Bound | null = null;
   #local: Bound | null | undefined;
-  #level: number;
   #lastRound = 0;
   #nowMs: number;
   #measuredMs = Number.NEGATIVE_INFINITY;
@@ -62,14 +59,9 @@ export class Accounts implements AccountHost {
 
   constructor(options: AccountsOptions) {
     this.#options = options;
-    this.#level = options.level.current;
     this.#nowMs = options.startMs;
     this.isCurrent = !options.hasSystemGroup;
     this.follow(this.#metadata, false);
-  }
-
-  get level(): number {
-    return this.#level;
   }
 
   /** Shorter than the time for which the executor holds a write. */
@@ -149,10 +141,6 @@ export class Accounts implements AccountHost {
     this.#defineAll();
   }
 
-  followLevel(): void {
-    if (this.#level !== this.#options.level.current) this.#defineAll();
-  }
-
   /** A keyspace's options without their alteration; undefined if it does not exist. */
   definitionOf(name: string): Definition | undefined {
     const { adopted, records } = this.#metadata;
@@ -167,7 +155,6 @@ export class Accounts implements AccountHost {
   }
 
   #defineAll(): void {
-    this.#level = this.#options.level.current;
     for (const name of this.#metadata.records.keys()) this.of(name);
     for (const account of this.#accounts.values()) {
       const wasDropped =
@@ -184,7 +171,7 @@ export class Accounts implements AccountHost {
     const { alterations, peers } = this.#metadata;
     const options = definition === undefined ? {} : optionsInForce(definition, alterations.get(name), peers);
     const like = (definition ?? this.definitionOf(parseDatabaseName(name)?.like ?? name))?.config;
-    const canEvict = this.#level >= EVICTION_LEVEL && like !== undefined && !('conflicts' in like);
+    const canEvict = like !== undefined && !('conflicts' in like);
     account.created = definition?.created ?? 0;
     account.define(definition?.config, options, this.#boundOf(options, canEvict));
     return definition !== undefined;

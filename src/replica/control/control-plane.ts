@@ -7,7 +7,6 @@ import { mergingIn } from '../../config/conflicts.js';
 import type { KeyspaceConfig } from '../../config/topology.js';
 import type { EngineMessage } from '../../engines/messages.js';
 import type { Membership } from '../../engines/raft/membership.js';
-import { MERGE_LEVEL } from '../../kv/feature-level.js';
 import { SUPPORTED_LEVEL } from '../../state-machine/supported-level.js';
 import type { Transport, TransportHandlers } from '../../transport/transport.js';
 import { Accounts } from '../accounts/accounts.js';
@@ -147,7 +146,6 @@ export class ControlPlane {
       ...groups,
       topology,
       firstKeyspace: this.#firstKeyspace,
-      level: () => this.level.highestKnown,
       isUnfounded: () => this.admission.servesUnfounded,
     });
     this.#history = new History({ ...options, ...groups, roster: this.cluster, onChanged: () => this.#checkPeers() });
@@ -200,7 +198,6 @@ export class ControlPlane {
       role: () => this.cluster.caughtUpRole(options.self),
       onRaised: () => {
         this.#checkPeers(); // Cuts the links to older builds.
-        this.accounts.followLevel();
         for (const member of this.#loop.members.values()) if (!isLeaderless(member)) member.groupLevel.check();
       },
     });
@@ -255,7 +252,6 @@ export class ControlPlane {
       topology,
       hasSystemGroup,
       startMs: this.#loop.startedMs,
-      level: this.level,
       requestTimeoutMs: topology.timing.requestTimeoutMs,
       prng,
       ask: (query) => this.#sizeReports.ask(query),
@@ -356,7 +352,6 @@ export class ControlPlane {
       system,
       floors,
       admission: this.admission,
-      level: this.level,
       isRebuilding: (group) => this.repair.isRebuilding(group),
       isReplacement: () => this.repair.isReplacement,
       onSkipped: (group) => this.repair.onSkipped(group),
@@ -403,7 +398,6 @@ export class ControlPlane {
       systemGroup: SYSTEM_GROUP,
       mayLackWrites: (group) => repair.isRebuilding(group) || repair.awaitsPeers,
       merges: (keyspace) => this.merges(keyspace),
-      onMergeData: (level) => this.level.raiseTo(level),
       maySettle: (group) => repair.serves(group) && this.system?.isSteady(group) !== false,
       onJoinsLate: (group) =>
         this.#loop.guarded(() => {
@@ -433,7 +427,7 @@ export class ControlPlane {
     const { addresses, admission, addressGuard: guard, declared } = this;
     const loop = this.#loop;
     return {
-      levels: this.level,
+      levels: this.level.handshake(),
       heaps: this.#heaps,
       addresses:
         guard === null ? undefined : openExchange({ addresses, admission, declared, links: this.repair.links, guard }),
@@ -515,8 +509,7 @@ export class ControlPlane {
   }
 
   merges(keyspace: string): boolean {
-    const isWanted = this.#merging.has(keyspace) || this.system?.merging.has(keyspace) === true;
-    return isWanted && this.level.current >= MERGE_LEVEL;
+    return this.#merging.has(keyspace) || this.system?.merging.has(keyspace) === true;
   }
 
   /** The group's name in messages to the peer; null if the peer is not a member. */
@@ -540,8 +533,7 @@ export class ControlPlane {
 
   /** Raises the feature level if possible. Skipped while the members are unknown: before the bootstrap, or before this replica is added. */
   checkLevel(): void {
-    const { current, supported } = this.level;
-    if (current === supported || !this.admission.open) return;
+    if (this.level.isFinal || !this.admission.open) return;
     if (['voter', 'learner'].includes(this.cluster.ownStatus)) this.level.check();
   }
 

@@ -1,6 +1,5 @@
 /** All duties of the control plane, in the order in which they run at a tick. */
 import type { GroupId, ReplicaId } from '../../base/brand.js';
-import { RELEASE_0_6 } from '../../base/releases.js';
 import { isDigestMessage, isRebuildMessage } from '../../engines/messages.js';
 import { SIZES_GROUP, type SizeReports } from '../accounts/size-reports.js';
 import type { AnyMember } from '../groups/any-member.js';
@@ -115,7 +114,7 @@ export function controlTasks(parts: TaskParts): readonly ControlTask[] {
 
 /** The duties of a replica that takes part in the system group. */
 function metadataTasks(parts: TaskParts, system: SystemGroup): readonly ControlTask[] {
-  const { addressRecords, level, addressGuard, repair } = parts;
+  const { addressRecords, addressGuard, repair } = parts;
   const { member, reconciler } = system;
   return [
     { name: 'coordination', everyMs: 500, when: () => system.store.leads, tick: () => system.coordinate() },
@@ -134,8 +133,7 @@ function metadataTasks(parts: TaskParts, system: SystemGroup): readonly ControlT
     { name: 'departure', everyMs: 50, tick: () => parts.followDeparture() },
     {
       name: 'address records',
-      when: () =>
-        addressGuard !== null && level.current >= RELEASE_0_6.level && member.caughtUp && repair.serves(SYSTEM_GROUP),
+      when: () => addressGuard !== null && member.caughtUp && repair.serves(SYSTEM_GROUP),
       tick: () => addressRecords.check(member),
     },
   ];

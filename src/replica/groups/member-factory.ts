@@ -13,7 +13,6 @@ import type { AnyMember } from './any-member.js';
 import type { AgreedTime } from './common/agreed-time.js';
 import { BatchPacer, PACE, REGIONS_PACE } from './common/batch-pacer.js';
 import { CacheBudget } from '../../kv/cache.js';
-import { EPOCH_ID_LEVEL } from '../../kv/feature-level.js';
 import { CheckpointQueue } from './common/checkpoint-queue.js';
 import { STALL_BYTES_MIN } from './common/checkpointer.js';
 import { MemtableBudget } from './common/memtable-budget.js';
@@ -89,7 +88,6 @@ export interface ControlHost {
   onJoinsLate(group: GroupId): void;
   /** See LeaderlessMemberOptions. */
   merges(keyspace: string): boolean;
-  onMergeData(level: number): void;
   maySettle(group: GroupId): boolean;
 }
 
@@ -263,7 +261,7 @@ export class MemberFactory {
       semisync: {
         ...semisyncOptions(topology, config, prng.fork(group), engineLimits),
         regions: this.#regions,
-        hasTermIds: () => !topology.memory && this.#host.level.current >= EPOCH_ID_LEVEL,
+        hasTermIds: !topology.memory,
       },
       pacer: this.#shares(config) ? this.#pacer : undefined,
       tickedMs: () => this.#host.ticks.lastMs,
@@ -336,7 +334,6 @@ export class MemberFactory {
       mayLackWrites: () => this.#host.mayLackWrites(group),
       onJoinsLate: () => this.#host.onJoinsLate(group),
       merges: () => this.#host.merges(config.name),
-      onMergeData: (level) => this.#host.onMergeData(level),
       featureLevel: () => this.#host.level.current,
       maySettle: () => this.#host.maySettle(group),
       renew: (above) => storage.renewWriterId(above),

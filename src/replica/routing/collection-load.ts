@@ -3,9 +3,8 @@ import { KvorumError } from '../../base/errors/error.js';
 import { slotTagOf } from '../../base/hash-slot.js';
 import { loadCall, STAGING_PREFIX, type LoadOutcome, type LoadTarget } from '../../commands/chunks.js';
 import { isError } from '../../commands/replies.js';
-import { COLLECTIONS_LEVEL } from '../../commands/table.js';
 import { hasExpiringFields, isWhole, needsOrder, type CollectionChunk } from '../../kv/collections/chunk.js';
-import { FIELD_EXPIRY_LEVEL, PRIVATE_RECORDS_LEVEL } from '../../kv/feature-level.js';
+import { PRIVATE_RECORDS_LEVEL } from '../../kv/feature-level.js';
 import type { Command, CommandResult, KeyString } from '../../kv/types.js';
 import { merges } from '../capabilities.js';
 import type { Keyspace, Router } from '../router.js';
@@ -18,10 +17,6 @@ export function stagingKey(
   prefix = STAGING_PREFIX,
 ): KeyString {
   return `${prefix}${id.toString(36)}${slotTagOf(key, hashSeed)}`;
-}
-
-export function hasPrivateRecords({ featureLevel }: Pick<Router, 'featureLevel'>): boolean {
-  return (featureLevel?.current ?? Infinity) >= PRIVATE_RECORDS_LEVEL;
 }
 
 /** One copy of a collection into a keyspace. */
@@ -68,29 +63,16 @@ export function loadOutcomeOf({ replies }: CommandResult, shown: string): Exclud
 
 /** The error with which a keyspace refuses these chunks, or null. Throws DecodeError. */
 export function collectionsRefusal(
-  router: Router,
   keyspace: Keyspace,
   chunks: readonly Pick<CollectionChunk, 'elements' | 'type'>[],
 ): KvorumError | null {
   const type = chunks[0]?.type;
-  if (type === undefined) return null;
-  if (!keyspace.can.order) {
-    const ordered =
-      chunks.find((chunk) => needsOrder(chunk.type))?.type ??
-      (chunks.some(hasExpiringFields) ? 'hash with expiring fields' : null);
-    if (ordered === null && merges(keyspace)) return null;
-    const remedy = `use a raft or semisync keyspace${ordered === null ? ', or conflicts: merge' : ''}`;
-    const detail = `The engine ${keyspace.engine} of keyspace ${keyspace.name} cannot hold a ${ordered ?? type}: ${remedy}`;
-    return new KvorumError('unsupported_by_engine', detail);
-  }
-  const { current = Infinity, waitsFor = [] } = router.featureLevel ?? {};
-  if (current >= FIELD_EXPIRY_LEVEL) return null;
-  const [what, level] = chunks.some(hasExpiringFields)
-    ? ['hash with expiring fields', FIELD_EXPIRY_LEVEL]
-    : [type, COLLECTIONS_LEVEL];
-  if (current >= level) return null;
-  const detail = `A ${what} needs feature level ${level}, and the cluster is at ${current}`;
-  // A level that waits for no member is about to rise.
-  if (waitsFor.length === 0) return new KvorumError('busy', detail);
-  return new KvorumError('unsupported_operation', `${detail}. Down or older: ${waitsFor.join(', ')}`);
+  if (type === undefined || keyspace.can.order) return null;
+  const ordered =
+    chunks.find((chunk) => needsOrder(chunk.type))?.type ??
+    (chunks.some(hasExpiringFields) ? 'hash with expiring fields' : null);
+  if (ordered === null && merges(keyspace)) return null;
+  const remedy = `use a raft or semisync keyspace${ordered === null ? ', or conflicts: merge' : ''}`;
+  const detail = `The engine ${keyspace.engine} of keyspace ${keyspace.name} cannot hold a ${ordered ?? type}: ${remedy}`;
+  return new KvorumError('unsupported_by_engine', detail);
 }

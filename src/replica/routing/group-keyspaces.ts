@@ -20,7 +20,6 @@ import type { ReplicaView } from './replica-view.js';
 import type { AnyMember } from '../groups/any-member.js';
 import { isGroupOf } from '../control/metadata/records.js';
 import { refusalAfter, UnderRepair } from '../damage-errors.js';
-import { keyspaceLimits } from './keyspace-limits.js';
 
 export interface GroupKeyspacesOptions {
   readonly topology: Topology;
@@ -44,7 +43,8 @@ export class GroupKeyspaces {
 
   constructor(options: GroupKeyspacesOptions) {
     this.#options = options;
-    this.limits = keyspaceLimits(options.topology.limits, () => options.replica.level.current);
+    const { keyBytes, valueBytes } = options.topology.limits;
+    this.limits = { keyBytes, valueBytes };
   }
 
   create(config: KeyspaceConfig, group: GroupId, divert?: DivertWrite): GroupKeyspace {

@@ -117,10 +117,7 @@ export class ReadCall implements ReadWaiter {
     const run = this.#options.noTouch ? (): Reply => withoutUses(look) : look;
     const reply = share === undefined ? run() : share.run(kind, run);
     const missed = this.#misses.flatMap((misses) => [...misses]);
-    const keys = storableKeys(
-      missed.filter((key) => key !== null),
-      limits,
-    );
+    const keys = storableKeys(missed.filter((key) => key !== null));
     if (missed.includes(null)) return this.#waiter.onReadable(token, reader, NOT_LOCAL);
     if (keys.length === 0) return this.#waiter.onReadable(token, reader, reply);
     if (this.#fetches === FETCHES_MAX) return this.#waiter.onReadable(token, reader, NOT_LOCAL);

@@ -102,7 +102,6 @@ export class ReplicaKeyspaces {
           limits: groups.limits,
           consistency: reads,
           forwarder,
-          level: () => replica.level.current,
           expiryMs: (ttlMs) => replica.time.expiryMs(ttlMs),
           awaitsClocks: () => replica.time.awaitsPeers,
           ...('conflicts' in config && {

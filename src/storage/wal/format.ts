@@ -1,15 +1,14 @@
 import { crc32 } from 'node:zlib';
 import { readUint32, writeUint32 } from '../../../native-like/frame-scan/index.js';
 import { assert } from '../../base/assert.js';
-import { RELEASE_0_1, RELEASE_0_2 } from '../../base/releases.js';
+import { CURRENT_RELEASE } from '../../base/releases.js';
 
 /**
- * Base version of the log format, specified in src/wire/proto/log.proto and pictured in DESIGN.md. The record header
+ * The version of the log format, specified in src/wire/proto/log.proto and pictured in DESIGN.md. The record header
  * lets recovery tell a torn write from corruption, with no silent loss and no false refusal (rules W1, F2).
+ * Format 1 has the same layout, so a segment of that format is read and continued as it is.
  */
-export const FORMAT_VERSION = RELEASE_0_1.formats.log;
-/** Format version of a segment that may hold compressed batches, and of all later ones; older builds refuse it. */
-export const COMPRESSED_FORMAT_VERSION = RELEASE_0_2.formats.log;
+export const FORMAT_VERSION = CURRENT_RELEASE.formats.log;
 
 export const RECORD_HEADER_BYTES = 32;
 /** The record magic "KVR1", read as a little-endian integer. */

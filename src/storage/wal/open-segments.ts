@@ -57,7 +57,7 @@ export function openSegments(options: LogOptions): OpenedSegments {
   const groups = new LiveGroups(replay.groups);
   const last = replay.segments.at(-1);
   if (last === undefined) {
-    const created = createSegmentFile(fs, dir, headerFor(identity, FORMAT_VERSION, 1, null, groups), 0);
+    const created = createSegmentFile(fs, dir, headerFor(identity, 1, null, groups), 0);
     created.file.syncSync();
     fs.renameSync(created.temporaryPath, created.path);
     fs.syncDirSync(dir);
@@ -100,14 +100,13 @@ function rewrite(file: File, from: number, to: number): void {
 
 export function headerFor(
   identity: StorageIdentity,
-  formatVersion: number,
   firstSeq: number,
   previous: SegmentHeader['previous'],
   groups: LiveGroups,
 ): SegmentHeader {
   const { cluster, replica } = identity;
   return {
-    formatVersion,
+    formatVersion: FORMAT_VERSION,
     cluster,
     replica,
     firstSeq,

@@ -1,6 +1,4 @@
 import { assertDefined } from '../../base/assert.js';
-import { isCompressedEntry } from '../../kv/compressed-batch.js';
-import { COMPRESSED_FORMAT_VERSION, FORMAT_VERSION } from './format.js';
 import type { StoredRecord } from './unit-encoder.js';
 
 /** One append waiting to be written. */
@@ -57,15 +55,4 @@ export function sizeOf(unit: PendingUnit): number {
     if (record.kind === 'entry') bytes += record.entry.payload.length;
   }
   return bytes;
-}
-
-/** The lowest log format version that can hold these records. */
-export function formatOf(units: readonly PendingUnit[]): number {
-  for (const { records } of units) {
-    for (const record of records) {
-      if (record.kind !== 'entry') continue;
-      if (record.compressed ?? isCompressedEntry(record.entry)) return COMPRESSED_FORMAT_VERSION;
-    }
-  }
-  return FORMAT_VERSION;
 }

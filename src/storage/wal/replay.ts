@@ -24,7 +24,6 @@ import { deleteLogsOf, isReset } from './unit-encoder.js';
 export interface SegmentSummary {
   readonly name: string;
   readonly path: string;
-  readonly formatVersion: number;
   readonly firstSeq: number;
   readonly lastSeq: number;
   /** Offset of the end of the last record. */
@@ -148,7 +147,6 @@ class LogReplay {
     this.#segments.push({
       name,
       path: segment.path,
-      formatVersion: segment.header.formatVersion,
       firstSeq: segment.header.firstSeq,
       lastSeq: tail.seq - 1,
       endBytes: tail.offset,

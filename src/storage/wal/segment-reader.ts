@@ -5,7 +5,7 @@ import { messageOf } from '../../base/errors/is-error.js';
 import { DirectoryDamage } from '../damage.js';
 import { readFileSync, type FileSystem } from '../file-system.js';
 import {
-  COMPRESSED_FORMAT_VERSION,
+  FORMAT_VERSION,
   NO_SALT,
   readRecordHeader,
   RECORD_BYTES_MAX,
@@ -53,10 +53,10 @@ export function readSegment(fs: FileSystem, path: string): Segment {
   const { header, payload } = record;
   const unit = decode(payload, path, 0, header.seq);
   if (unit.header === null) throw corrupt(path, 0, header.seq, 'the first record is not a segment header');
-  if (unit.header.formatVersion > COMPRESSED_FORMAT_VERSION) {
+  if (unit.header.formatVersion > FORMAT_VERSION) {
     throw new KvorumError(
       'data_dir_newer',
-      `${path} has format ${unit.header.formatVersion}, written by Kvorum ${unit.header.createdBy}; this version reads up to ${COMPRESSED_FORMAT_VERSION}`,
+      `${path} has format ${unit.header.formatVersion}, written by Kvorum ${unit.header.createdBy}; this version reads up to ${FORMAT_VERSION}`,
     );
   }
   const headerBytes = RECORD_HEADER_BYTES + header.length;

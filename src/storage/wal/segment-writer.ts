@@ -29,7 +29,6 @@ const ZEROS = Buffer.alloc(64 * 1024);
 export class SegmentWriter {
   readonly name: string;
   readonly path: string;
-  readonly formatVersion: number;
   readonly salt: number;
   readonly firstSeq: number;
   readonly #file: File;
@@ -43,7 +42,6 @@ export class SegmentWriter {
   constructor(options: {
     readonly name: string;
     readonly file: File;
-    readonly formatVersion: number;
     readonly salt: number;
     readonly firstSeq: number;
     readonly endBytes: number;
@@ -54,7 +52,6 @@ export class SegmentWriter {
     this.name = options.name;
     this.path = options.path;
     this.#file = options.file;
-    this.formatVersion = options.formatVersion;
     this.salt = options.salt;
     this.firstSeq = options.firstSeq;
     this.#endBytes = options.endBytes;
@@ -119,7 +116,6 @@ export interface NewSegment {
   readonly path: string;
   readonly temporaryPath: string;
   readonly file: File;
-  readonly formatVersion: number;
   readonly salt: number;
   readonly bytes: number;
 }
@@ -142,6 +138,5 @@ export function createSegmentFile(fs: FileSystem, dir: string, header: SegmentHe
     fs.unlinkSync(temporaryPath);
     throw error;
   }
-  const { formatVersion } = header;
-  return { name, path, temporaryPath, file, formatVersion, salt, bytes: encoder.bytes };
+  return { name, path, temporaryPath, file, salt, bytes: encoder.bytes };
 }

@@ -12,7 +12,7 @@ import type { LiveGroups } from './live-groups.js';
 import { markNewestSegment } from './newest-segment.js';
 import { SealedSegments, type SegmentFile } from './sealed-segments.js';
 import { headerFor, openSegments, writerFor, type LogOptions, type OpenedSegments } from './open-segments.js';
-import { formatOf, PendingUnits, sizeOf, type PendingUnit } from './pending-units.js';
+import { PendingUnits, sizeOf, type PendingUnit } from './pending-units.js';
 import { createSegmentFile, type NewSegment, type SegmentWriter } from './segment-writer.js';
 import { deleteLogsOf, isReset, resetRecord, UnitEncoder, type StoredRecord } from './unit-encoder.js';
 
@@ -97,10 +97,6 @@ export class SegmentedLog implements Log {
 
   get failed(): Error | null {
     return this.#failed;
-  }
-
-  get formatVersion(): number {
-    return this.#current.formatVersion;
   }
 
   get bytes(): number {
@@ -259,17 +255,12 @@ export class SegmentedLog implements Log {
       );
   }
 
-  /**
-   * Rolls over, then writes. On a full disk the active segment grows instead, unless the records need a newer format.
-   */
+  /** Rolls over, then writes. On a full disk the active segment grows instead. */
   #rollFor(units: readonly PendingUnit[]): void {
-    const format = Math.max(formatOf(units), this.formatVersion);
-    const rolled = (): void => {
-      if (format === this.formatVersion) this.#write(units);
-      else if (this.#closing) this.#fail('no room for another segment');
-      else this.#retryOnSpace(() => this.#rollFor(units));
-    };
-    this.#roll(format).then(rolled, (error: unknown) => this.#fail(error));
+    this.#roll().then(
+      () => this.#write(units),
+      (error: unknown) => this.#fail(error),
+    );
   }
 
   #write(units: readonly PendingUnit[]): void {
@@ -362,7 +353,7 @@ export class SegmentedLog implements Log {
   }
 
   #mustRoll(units: readonly PendingUnit[]): boolean {
-    if (formatOf(units) > this.formatVersion || this.#old.damaged.has(this.#current.path)) return true;
+    if (this.#old.damaged.has(this.#current.path)) return true;
     if (this.#current.firstSeq === this.#lastSeq) return false;
     return units.reduce((sum, unit) => sum + sizeOf(unit), this.#current.endBytes) > this.#segmentBytes;
   }
@@ -376,7 +367,7 @@ export class SegmentedLog implements Log {
    * Rolls over to a new segment, in this order (rule W4): the old one is durable before the new one gets its name, and
    * the name is durable before the first record is written.
    */
-  async #roll(formatVersion: number): Promise<void> {
+  async #roll(): Promise<void> {
     const { fs, dir, identity } = this.#options;
     const old = this.#current;
     old.trim();
@@ -386,15 +377,10 @@ export class SegmentedLog implements Log {
     const firstSeq = this.#lastSeq + 1;
     let created: NewSegment;
     try {
-      created = createSegmentFile(
-        fs,
-        dir,
-        headerFor(identity, formatVersion, firstSeq, previous, this.#groups),
-        this.#durableSeq,
-      );
+      created = createSegmentFile(fs, dir, headerFor(identity, firstSeq, previous, this.#groups), this.#durableSeq);
     } catch (error) {
       if (isOutOfSpace(error)) return;
-      if (this.#recreatesDirectory(error)) return await this.#roll(formatVersion);
+      if (this.#recreatesDirectory(error)) return await this.#roll();
       throw error;
     }
     await this.#sync(created.file);

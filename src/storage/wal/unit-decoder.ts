@@ -4,7 +4,7 @@ import type { MembershipPair } from '../../engines/raft/membership.js';
 import type { EntryKind } from '../../engines/raft/messages.js';
 import { pairFromWire, pairToWire } from '../../wire/membership-codec.js';
 import { messageType, type Fields, type Messages } from '../../wire/protobuf.js';
-import { COMPRESSED_FORMAT_VERSION } from './format.js';
+import { FORMAT_VERSION } from './format.js';
 import { resetRecord, type StoredRecord } from './unit-encoder.js';
 
 const UnitType = messageType('log.Unit');
@@ -61,7 +61,7 @@ export function encodableHeader(header: SegmentHeader): Fields<'log.SegmentHeade
 function decodeSegmentHeader(header: Messages['log.SegmentHeader']): SegmentHeader {
   const { cluster, createdBy, firstSeq, formatVersion, previous, replica } = header;
   // A newer format may give the same fields another meaning, so its group heads are not read.
-  const groups = formatVersion <= COMPRESSED_FORMAT_VERSION ? header.groups : [];
+  const groups = formatVersion <= FORMAT_VERSION ? header.groups : [];
   return {
     formatVersion,
     cluster,

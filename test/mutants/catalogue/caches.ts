@@ -162,12 +162,6 @@ export const CACHE_MUTANTS: readonly Mutant[] = [
     edits: [{ file: LEDGER_FILE, find: ' ?? this.#reported.get(partition)', replace: '' }],
   },
   {
-    ...CLUSTER,
-    name: 'policy-changes-beside-older-replica',
-    title: 'a policy changes although a replica of 0.5 would keep the old one',
-    edits: [{ file: 'src/kv/feature-level.js', find: 'ALTERATIONS_LEVEL = 5', replace: 'ALTERATIONS_LEVEL = 4' }],
-  },
-  {
     ...USAGE,
     name: 'census-counts-write-twice',
     title: 'a write to the next key of the census is counted twice',

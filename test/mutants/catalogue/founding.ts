@@ -49,7 +49,11 @@ export const FOUNDING_MUTANTS: readonly Mutant[] = [
     by: ['declared-on-members'],
     plan: LATE_DECLARATION,
     edits: [
-      edit(DECLARED, 'if (level.current >= DECLARATIONS_LEVEL)\n            return false;', ''),
+      edit(
+        DECLARED,
+        '!hasLeader(config) || storage.folder === null || !admission.open || this.#isStored(group)',
+        'true',
+      ),
       edit(DECLARED, 'lacked.length === 0 || isEnough', 'true'),
     ],
   },

@@ -159,7 +159,7 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'new-replica-refuses-leases',
-    title: 'a replica that was just added refuses a lease for good, until it has taken the feature level',
+    title: 'a replica that was just added refuses a command for good, until it has taken the feature level',
     rule: 'none',
     test: 'test/unit/replica/control/metadata/cluster-level.test.ts',
     edits: [edit('api/call-checks', 'current < highestKnown', 'false')],

@@ -238,8 +238,3 @@ t.test('a leaderless cluster gives copies, and keeps its record at the replica',
   t.strictSame(await source.report({ ...REPORT, reports: 5 }), { kind: 'granted', reports: 6 });
   t.strictSame(await source.report({ ...REPORT, writer: 'b' }), { kind: 'standby' });
 });
-
-t.test('below feature level 8 an archiver is told to wait', async (t) => {
-  const cluster = await VirtualCluster.start(t, { setup: (name) => (name === 'n3' ? { release: { level: 7 } } : {}) });
-  await t.rejects(localSource(cluster.node('n1').router).catalog(), { code: /^busy$/, message: /level 8.*upgrade n3/ });
-});

@@ -81,12 +81,12 @@ t.test('daily commands in a cluster of three', async (t) => {
     let deleted = 0;
     for (let cursor: unknown = ''; cursor !== null;) {
       const after = cursor === '' ? '' : `&cursor=${cursor as string}`;
-      const answer = await ask('DELETE', `/keyspaces/parts/range?prefix=many:&end=many:4&max_ms=1${after}`);
+      const answer = await ask('DELETE', `/keyspaces/parts/range?prefix=many:&end=many:%7Bf&max_ms=1${after}`);
       deleted += Number(answer['deleted']);
       cursor = answer['next_cursor'];
     }
-    t.equal(deleted, 2834);
-    t.equal(await kv.deleteRange({ prefix: 'many:' }), 666);
+    t.equal(deleted, 2500);
+    t.equal(await kv.deleteRange({ prefix: 'many:' }), 1000);
   });
 
   for (const keyspace of ORDERED) {

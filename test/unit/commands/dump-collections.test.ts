@@ -3,7 +3,6 @@ import { Buffer } from 'node:buffer';
 import t from 'tap';
 import { createPrng } from '../../../src/base/prng.js';
 import { RdbWriter } from '../../../src/commands/algorithms/rdb.js';
-import { BATCH_WEIGHT, weightOf } from '../../../src/commands/weight.js';
 import { isList, untyped, type Reply } from '../../../src/lua/reply.js';
 import { drawMutant, EXPIRING_SAMPLES, SAMPLES, sealed, STREAM_PARTS } from '../../fixtures/dump-payloads.js';
 import { effort, FIRST_SEED } from '../../fixtures/effort.js';
@@ -196,17 +195,6 @@ t.test('the budget ends a payload that would expand beyond it, before it is deco
   writer.integer(1 + 264 * references);
   writer.raw(compressed);
   t.matchStrict(new Key().restore(sealed(writer.take())), OVER_BUDGET);
-});
-
-t.test('a few kilobytes of collection payloads end a batch, since they may be compressed', async (t) => {
-  const weigh = (body: string): number => {
-    const list = [{ name: 'restore', args: [Buffer.from('k'), Buffer.from('0'), sealed(body)] }];
-    return weightOf({ operations: [], calls: { list, keyBytes: 100, valueBytes: 100, level: 2 } });
-  };
-  const filler = '61'.repeat(5000);
-  t.ok(weigh(`12 ${filler}`) >= BATCH_WEIGHT);
-  t.ok(weigh('01 01 0161') < BATCH_WEIGHT / 50);
-  t.equal(weigh(`00 ${filler}`), weigh('00 0161'), 'the limit for values bounds a string');
 });
 
 t.test('the budget ends the dump of a collection that is too large', async (t) => {

@@ -8,7 +8,6 @@ import { latin1ToBytes } from '../../../native-like/bytes/index.js';
 import { eventsOf } from '../../../src/commands/events.js';
 import type { Revision } from '../../../src/base/brand.js';
 import { createPrng, type Prng } from '../../../src/base/prng.js';
-import { FALLBACKS } from '../../../src/commands/fallbacks.js';
 import type { Argument } from '../../../src/commands/syntax.js';
 import { CALLS, sizeError } from '../../../src/commands/table.js';
 import { SUPPORTED_LEVEL } from '../../../src/state-machine/supported-level.js';
@@ -70,17 +69,15 @@ function isComparable([given = '', ...args]: Words): boolean {
 }
 
 interface Way {
-  readonly level: number;
   readonly requests: (commands: readonly Words[]) => readonly Words[];
   /** The replies of the commands, concatenated. */
   readonly replies: (all: readonly string[]) => string;
 }
 
-const PLAIN: Way = { level: SUPPORTED_LEVEL, requests: (commands) => commands, replies: (all) => all.join('') };
+const PLAIN: Way = { requests: (commands) => commands, replies: (all) => all.join('') };
 
 /** The reference: each command is the only call of a transaction, so nothing but `run` is involved. */
 const EACH_IN_MULTI: Way = {
-  level: SUPPORTED_LEVEL,
   requests: (commands) => commands.flatMap((words) => [['MULTI'], words, ['EXEC']]),
   replies: (all) => all.flatMap((reply, at) => (at % 3 === 2 ? reply.slice('*1\r\n'.length) : [])).join(''),
 };
@@ -88,7 +85,6 @@ const EACH_IN_MULTI: Way = {
 const WAYS: Readonly<Record<string, Way>> = {
   alone: PLAIN,
   'all in one MULTI': {
-    level: SUPPORTED_LEVEL,
     requests: (commands) => [['MULTI'], ...commands, ['EXEC']],
     replies: (all) => all.at(-1)?.replace(/^\*\d+\r\n/, '') ?? '',
   },
@@ -108,7 +104,6 @@ async function outcomeOf(t: Test, way: Way, commands: readonly Words[]): Promise
   const { client, router, server } = await openRespSession(t, {
     keyspaces: ['default'],
     limits: LIMITS,
-    featureLevel: way.level,
   });
   const { store } = router.defaultKeyspace;
   const history = store.keepHistory();
@@ -174,41 +169,6 @@ t.test('the same commands give the same replies, state and events alone, in MULT
     }
   }
   t.ok(seen.size >= 13, `the commands had effects: ${[...seen].join(' ')}`);
-});
-
-t.test('the fallbacks of feature level 0 give the replies and the state of `run`', async (t) => {
-  stopWallClock(t);
-  for (let seed = 1; seed <= SEEDS; seed++) {
-    for (const [name, drawn] of sequences(seed)) {
-      const commands = drawn.filter(([command = '', ...args]) => {
-        const spec = CALLS.get(command.toLowerCase());
-        // A call of level 0 is refused for any long argument, not only for a long value.
-        const isShort = args.every(({ length }) => length <= LIMITS.valueBytes);
-        // The comparisons of SET need level 3 (api/resp/commands/later-commands.test.ts).
-        const compares = args.includes('IFEQ') || args.includes('IFNE');
-        return spec?.level === 0 && !compares && (isShort || FALLBACKS.has(spec.name));
-      });
-      const expected = await outcomeOf(t, EACH_IN_MULTI, commands);
-      const { replies, state } = await outcomeOf(t, { ...PLAIN, level: 0 }, commands);
-      t.strictSame({ replies, state }, { replies: expected.replies, state: expected.state }, name);
-    }
-  }
-});
-
-t.test('at feature level 0 the commands that predate calls are logged as operations', async (t) => {
-  const lines = ['SET a 1 NX', 'SET a 2 XX GET', 'SETNX b 1', 'GETSET a 3', 'INCR a', 'DECR a', 'INCRBY a 2'];
-  const commands = [...lines, 'DECRBY a 2', 'APPEND a 0', 'MSETNX c 1 d 2', 'GETDEL d'].map((line) => line.split(' '));
-  for (const [featureLevel, form] of [
-    [0, 'operations'],
-    [1, 'events'],
-  ] as const) {
-    const { client, router } = await openRespSession(t, { featureLevel });
-    const history = router.defaultKeyspace.store.keepHistory();
-    history.keepsCauses = true;
-    await ask(client, commands);
-    const forms = commands.flatMap((_, at) => Object.keys(history.causeOf((at + 1) as Revision) ?? {}));
-    t.strictSame(forms, Array(commands.length).fill(form), `level ${featureLevel}`);
-  }
 });
 
 t.test('an error that quotes a line end is the same from EVAL', async (t) => {

@@ -101,11 +101,6 @@ t.test('a causal keyspace of an older release must state its former rule, and ma
   );
   const mistaken = layoutsAfter('d', [old], groups, [{ ...old, ...SWITCHED, switchedFrom: 'lww' }]);
   t.hasStrict(layoutsAfter('d', mistaken, groups, [{ ...old, ...SWITCHED }]), [{ conflicts: 'merge' }]);
-  t.hasStrict(
-    layoutsAfter('d', mistaken, groups, [{ ...old, ...SIBLINGS }]),
-    [SIBLINGS],
-    'below the feature level there is a way back',
-  );
 });
 
 t.test('switchedFrom is refused where it means nothing', async (t) => {

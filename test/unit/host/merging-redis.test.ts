@@ -206,18 +206,10 @@ t.test('three replicas', async (t) => {
   });
 });
 
-t.test('a keyspace that does not merge yet says what it waits for', async (t) => {
-  const cases = [
-    ['without a system group', {}, /^-ERR unsupported_by_engine .*takes effect at feature level 4/],
-    ['before the bootstrap', { other: { engine: 'raft' } }, /^-LOADING /],
-  ] as const;
-  for (const [name, more, refusal] of cases) {
-    await t.test(name, async (t) => {
-      const settings = { storage: { fsync: false }, keyspaces: { default: MERGING.lww, ...more } };
-      const cluster = await TestCluster.of(t, { hosts: 'this thread', settings });
-      await cluster.start('n1');
-      const talk = await talkTo(t, cluster, 'n1');
-      t.matchStrict(await talk('INCR k', 'EXPIRE k 1', 'MULTI', 'INCR k'), [refusal, refusal, /^\+OK/, refusal]);
-    });
-  }
+t.test('a keyspace merges at a replica that has met no peer', async (t) => {
+  const settings = { storage: { fsync: false }, keyspaces: { default: MERGING.lww } };
+  const cluster = await TestCluster.of(t, { hosts: 'this thread', settings });
+  await cluster.start('n1');
+  const talk = await talkTo(t, cluster, 'n1');
+  t.matchStrict(await talk('INCR k', 'EXPIRE k 100'), [/^:1/, /^:1/]);
 });

@@ -16,7 +16,7 @@ import { readScript, stageCalls, type StagedCalls } from '../../../src/commands/
 import { readCall } from '../../../src/commands/read.js';
 import { callNamed } from '../../../src/commands/table.js';
 import type { Reply } from '../../../src/commands/types.js';
-import { BATCH_WEIGHT, weightOf } from '../../../src/commands/weight.js';
+import { weightOf } from '../../../src/commands/weight.js';
 import { BatchReader } from '../../../src/kv/batch-reader.js';
 import { ByteWriter } from '../../../src/kv/byte-writer.js';
 import { writeCommand } from '../../../src/kv/command-encoder.js';
@@ -288,11 +288,7 @@ t.test('encoding and decoding the effects of a long script report progress', asy
   t.strictSame(reports, { encoding: 7, decoding: 7 });
 });
 
-t.test('a command of unbounded work fills a batch, and ordinary ones hardly do', async (t) => {
-  const append: Command = { operations: [{ op: 'append', key: 'k', value: bytes('x'), maxBytes: MIB }] };
-  t.equal(weightOf(multi([HUGE_BITOP])), BATCH_WEIGHT);
-  t.equal(weightOf(multi([call('incr', 'a'), script('return 1')])), 2);
+t.test('calls weigh by their arguments, and operations nothing', async (t) => {
+  t.equal(weightOf(multi([call('incr', 'a'), call('del', 'a', 'b', 'c', 'd')])), 3);
   t.equal(weightOf({ operations: [put('a', '1')] }), 0);
-  t.equal(weightOf(append), weightOf(multi([call('append', 'k', 'x')])));
-  t.ok(weightOf(multi([script('return 1')], { level: 0 })) > weightOf(append));
 });

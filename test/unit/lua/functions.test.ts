@@ -51,8 +51,7 @@ t.test('upvalues that keep growing are dropped, and cost no call its memory', as
   t.ok(Math.max(...counts) > 4 && Math.max(...counts) <= 17, String(counts));
 });
 
-t.test('scripts have `server` from feature level 3', async (t) => {
-  t.matchStrict(run('return server', { lacksAlias: true }), { error: /nonexistent global variable 'server'/ });
+t.test('scripts have `server`', async (t) => {
   t.equal(run('return server == redis and server.SERVER_NAME'), 'kvorum');
 });
 

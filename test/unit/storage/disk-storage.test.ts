@@ -31,6 +31,17 @@ async function withEntries(options: StorageOptions, count: number): Promise<Stor
   return storage;
 }
 
+t.test('a directory of a lower feature level has the lowest one on disk once it is open', async (t) => {
+  const wanted = options(t);
+  const older = await withEntries(wanted, 1);
+  older.recordFeatureLevel(3);
+  await older.close();
+  const storage = await openStorage(wanted);
+  t.equal(storage.featureLevel, 8);
+  t.hasStrict(identityOf(wanted), { featureLevel: 8 });
+  await storage.close();
+});
+
 t.test('the data directory is private, names its replica, and is checked at the next start', async (t) => {
   const wanted = options(t);
   await (await openStorage(wanted)).close();

@@ -45,7 +45,7 @@ export function assembleView(router: Router, observed: Observed): ClusterView {
     groups: membersByGroup(samples),
     sampled: new Set(samples.map(({ id }) => id)),
     refilling: new Set(
-      samples.flatMap(({ id, not_ready: failed = [] }) => (failed.some(({ name }) => name === 'repair') ? id : [])),
+      samples.flatMap(({ id, not_ready: failed }) => (failed.some(({ name }) => name === 'repair') ? id : [])),
     ),
   };
   const examined = observed.flatMap(([{ http, id }, { answeredMs, askedMs, sample }]) =>
@@ -103,7 +103,7 @@ function stateOf(
   if (typeof sample === 'string')
     return [linked.has(id) ? (http === null ? 'unknown' : 'unreachable') : 'down', sample];
   if (sample.draining) return ['draining', 'it is shutting down'];
-  return sample.ready ? ['ready', null] : ['not_ready', sample.not_ready?.[0]?.detail ?? null];
+  return sample.ready ? ['ready', null] : ['not_ready', sample.not_ready[0]?.detail ?? null];
 }
 
 function membersByGroup(samples: readonly Sample[]): Known['groups'] {

@@ -38,7 +38,6 @@ export function restoreItems(
 ): void {
   for (const item of items) check(keyspace, item, mode.load);
   const refusal = collectionsRefusal(
-    exchange.router,
     keyspace,
     items.flatMap(({ chunk }) => chunk ?? []),
   );

@@ -1,12 +1,10 @@
 import { KvorumError } from '../../../base/errors/error.js';
 import { sleep } from '../../../base/timers.js';
 import { DecodeError } from '../../../kv/decode-error.js';
-import { PRIVATE_RECORDS_LEVEL } from '../../../kv/feature-level.js';
 import type { KvReader } from '../../../kv/types.js';
 import { LOAD_ID_MAX } from '../../../commands/chunks.js';
 import { readItems } from '../../../transfer/backup/format/items.js';
 import type { Keyspace, StateCopy } from '../../../replica/router.js';
-import { hasPrivateRecords } from '../../../replica/routing/collection-load.js';
 import { moveActivityOf, PAUSE_MS_MAX, pauseMoves } from '../../resp/across/move-pause.js';
 import { placeOf, streamBackup, type EarlierEnd, type PartPlace } from '../operations/backup-stream.js';
 import { catchUp } from '../operations/catch-up.js';
@@ -139,8 +137,6 @@ function reportMoves(exchange: Exchange, keyspace: Keyspace): void {
 function setPause(exchange: Exchange, keyspace: Keyspace, pauseMs: number): void {
   if (!keyspace.can.order)
     throw new KvorumError('unsupported_by_engine', `Keyspace ${keyspace.name} has no leader, and so no MOVE`);
-  if (!hasPrivateRecords(exchange.router))
-    throw new KvorumError('unsupported_operation', `Pausing MOVE needs feature level ${PRIVATE_RECORDS_LEVEL}`);
   exchange.jsonLater(pauseMoves(exchange.router, keyspace, pauseMs).then(() => ({ pause_ms: pauseMs })));
 }
 

@@ -150,10 +150,10 @@ function usedBy({ args, keys, spec }: ParsedCall): Used {
   return { kind: spec.writes ? 'write' : 'read', command: spec.name, ...(!derivesKeys(spec, args) && { keys }) };
 }
 
-/** Throws unless every replica can apply the calls. Below level 1, some may not even decode one. */
+/** Throws unless every replica can apply the calls. */
 function checkLevel({ router }: Exchange, list: readonly ParsedCall[]): void {
   for (const { spec } of list) {
-    const refusal = admitCall(router, spec, Math.max(1, spec.level));
+    const refusal = admitCall(router, spec);
     if (refusal !== null) throw new KvorumError(refusal.code, refusal.detail);
   }
 }

@@ -8,7 +8,6 @@ import {
   type Rows,
 } from '../../../commands/element-page.js';
 import { isError, WRONG_TYPE, type ErrorReply } from '../../../commands/replies.js';
-import { COLLECTIONS_LEVEL } from '../../../commands/table.js';
 import type { CollectionType, KvReader } from '../../../kv/types.js';
 import type { Reply } from '../../../lua/reply.js';
 import type { Keyspace } from '../../../replica/router.js';
@@ -56,15 +55,13 @@ function invalidCursor(): KvorumError {
   return new KvorumError('bad_request', 'The cursor is not one of this route, or the key holds another type by now');
 }
 
-function refusalOf({ router }: Exchange, reply: ErrorReply): KvorumError {
+function refusalOf(reply: ErrorReply): KvorumError {
   if (reply.error === INVALID_CURSOR.error) return invalidCursor();
   if (reply.error === WRONG_TYPE.error) {
     const extra = { value_type: 'string' };
     return new KvorumError('wrong_type', 'The key holds a string, which has no elements', { extra });
   }
-  // An older replica that holds the key does not know the call.
-  if ((router.featureLevel?.current ?? COLLECTIONS_LEVEL) >= COLLECTIONS_LEVEL) return problemOf(reply);
-  return new KvorumError('unsupported_operation', 'There are no collections until all replicas are upgraded');
+  return problemOf(reply);
 }
 
 function listElements(exchange: Exchange, values: ValuesOf<typeof FIELDS>, keyspace: Keyspace): void {
@@ -76,7 +73,7 @@ function listElements(exchange: Exchange, values: ValuesOf<typeof FIELDS>, keysp
     const page = elementPageOf(reply);
     const headers = revisionHeader(revision);
     if (page === null) return exchange.fail(new KvorumError('key_not_found'), headers);
-    if (isError(page)) throw refusalOf(exchange, page);
+    if (isError(page)) throw refusalOf(page);
     const head = `{${keyMembers(key)},"type":"${page.type}","length":${page.length},${revisionMembers(page)}`;
     const tail = `],"next_cursor":${JSON.stringify(page.cursor)},"complete":${page.cursor === null}}`;
     const toJson = ELEMENT_JSON[page.type] as (row: Rows[CollectionType]) => string;

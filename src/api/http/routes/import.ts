@@ -6,7 +6,6 @@ import { ALL_CALLS, hasArity, keysOf } from '../../../commands/table.js';
 import { PRIVATE_RECORDS_LEVEL } from '../../../kv/feature-level.js';
 import { PRIVATE } from '../../../kv/private-records.js';
 import type { Keyspace } from '../../../replica/router.js';
-import { hasPrivateRecords } from '../../../replica/routing/collection-load.js';
 import type { Exchange } from '../exchange.js';
 import { member, type JsonObject } from '../format/json.js';
 import { route, type RouteSpec } from '../route.js';
@@ -53,9 +52,6 @@ const parseImportCall: typeof parseCall = (words, keyspace, prefixer): ParsedCal
 function run(exchange: Exchange, keyspace: Keyspace, commands: unknown): void {
   if (!keyspace.can.order)
     throw new KvorumError('unsupported_by_engine', `Keyspace ${keyspace.name} has no leader, and so no import mode`);
-  // The importer has seen the level at another replica, so it is about to rise here.
-  if (!hasPrivateRecords(exchange.router))
-    throw new KvorumError('busy', `An import needs feature level ${PRIVATE_RECORDS_LEVEL}`);
   runLogged(exchange, keyspace, {
     ...parseCalls({ commands }, keyspace, parseImportCall),
     level: PRIVATE_RECORDS_LEVEL,

@@ -10,7 +10,6 @@ import { afterPrefix } from '../../../kv/prefix.js';
 import type { Command, CommandResult, KeyString, Operation, Renewal } from '../../../kv/types.js';
 import type { Keyspace, WriteWaiter } from '../../../replica/router.js';
 import { checkLeaseHistories, withLeaseHistory } from '../../../replica/routing/position/lease-history.js';
-import { admitCall } from '../../call-checks.js';
 import type { Exchange } from '../exchange.js';
 import { member } from '../format/json.js';
 import { onlyOperation, submitCommand } from '../operations/write.js';
@@ -27,21 +26,6 @@ const OTHERS_MS_MAX = 500;
 const HASH_TAG = /^[^{]*\{[^}]+\}/;
 
 const LEASE_TTL = needed(TTL, '"ttl_ms" is missing');
-
-/** Runs `then` once the cluster's feature level is known to allow leases. */
-function atLevel(exchange: Exchange, then: () => void): void {
-  const run = (): void => {
-    const refusal = admitCall(exchange.router, { name: 'lease', level: LEASES_LEVEL });
-    if (refusal !== null) throw new KvorumError(refusal.code, refusal.detail);
-    then();
-  };
-  const settling = exchange.router.featureLevel?.settling ?? null;
-  if (settling === null) return run();
-  exchange.later(settling, () => {
-    exchange.checkRights();
-    run();
-  });
-}
 
 const LEASE_FIELDS = {
   shared: WRITE,
@@ -75,7 +59,7 @@ function create(exchange: Exchange, values: ValuesOf<typeof LEASE_FIELDS>, keysp
       const body = `{${putMembers(exchange, keyAt(revision), isNew, revision)},"history":"${history}"}`;
       exchange.json(isNew ? 201 : 200, body, headers);
     });
-  atLevel(exchange, () => withLeaseHistory(keyspace, (history) => exchange.run(() => submit(history))));
+  withLeaseHistory(keyspace, (history) => exchange.run(() => submit(history)));
 }
 
 const REVISION: Field<Revision> = {
@@ -186,10 +170,9 @@ export const LEASE_ROUTES: readonly RouteSpec[] = [
         },
       ),
     }),
-    handle: (exchange, { entries, history }, keyspace) =>
-      atLevel(exchange, () => {
-        checkLeaseHistories(history, keyspace);
-        renew(exchange, entries, keyspace);
-      }),
+    handle: (exchange, { entries, history }, keyspace) => {
+      checkLeaseHistories(history, keyspace);
+      renew(exchange, entries, keyspace);
+    },
   }),
 ];

@@ -201,7 +201,7 @@ export const CREATED = { 201: json('Created', WRITTEN) } as const;
 export const WRITTEN_ITEM = { 200: json('Replaced', WRITTEN), ...CREATED } as const;
 const LEASED = {
   ...WRITTEN,
-  history: maybe({ ...TEXT, description: 'For X-Kvorum-History. Absent if a replica of 0.8 answers' }),
+  history: { ...TEXT, description: 'For X-Kvorum-History' },
 } as const;
 export const WRITTEN_LEASE = { 200: json('Replaced', LEASED), 201: json('Created', LEASED) } as const;
 

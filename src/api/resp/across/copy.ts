@@ -112,7 +112,7 @@ async function copyCollection(route: Route, write: Write): Promise<Copied> {
   let chunk = await chunkAt(route, null);
   if (chunk === null) return 'changed';
   const { type } = chunk;
-  const refusal = collectionsRefusal(router, to, [chunk]);
+  const refusal = collectionsRefusal(to, [chunk]);
   if (refusal !== null) throw refusal;
   const load = new CollectionLoad(router, to, { key: target, id: loadIdOf(router), replaces, isPrivate });
   let mayBeStaged = false;

@@ -7,7 +7,7 @@ import { isError } from '../../../commands/replies.js';
 import { PRIVATE_RECORDS_LEVEL } from '../../../kv/feature-level.js';
 import type { KeyMove, State } from '../../../kv/move-record.js';
 import type { CallRequest, Command, CommandResult, Guard, KeyString, KvReader } from '../../../kv/types.js';
-import type { Keyspace, Router, WriteOptions } from '../../../replica/router.js';
+import type { Keyspace, Router } from '../../../replica/router.js';
 import { stagingKey } from '../../../replica/routing/collection-load.js';
 import { submitted } from '../keyspace-promises.js';
 
@@ -24,12 +24,12 @@ export function requestOf([name, ...args]: Call): CallRequest {
 }
 
 /**
- * One atomic log command of internal calls, which need the feature level `level`. The topology's limits on keys and values
+ * One atomic log command of internal calls. The topology's limits on keys and values
  * do not apply, since the calls handle data that was accepted before.
  */
-export function commandOf(calls: readonly Call[], level = PRIVATE_RECORDS_LEVEL): Command {
+export function commandOf(calls: readonly Call[]): Command {
   const limits = { keyBytes: LIMITS.keyBytesCeiling, valueBytes: LIMITS.valueBytesCeiling };
-  return { operations: [], calls: { list: calls.map(requestOf), ...limits, level } };
+  return { operations: [], calls: { list: calls.map(requestOf), ...limits, level: PRIVATE_RECORDS_LEVEL } };
 }
 
 /**
@@ -43,7 +43,7 @@ export function commandOf(calls: readonly Call[], level = PRIVATE_RECORDS_LEVEL)
  * Any replica may finish an abandoned move, so every write is a compare-and-swap on the whole record, and a late or repeated
  * write has no effect. A write resolves to false if it had none.
  *
- * PrivateSide stores both as private records. legacy/key-side.ts uses ordinary keys, below the feature level of those.
+ * PrivateSide stores both as private records. legacy/key-side.ts only finishes the moves of old entries, which used ordinary keys.
  */
 export abstract class KeyMoveSide {
   readonly move: KeyMove;
@@ -52,9 +52,6 @@ export abstract class KeyMoveSide {
   readonly record: string;
   /** The name under which the value is stored. */
   readonly value: string;
-  /** True if `record` and `value` name private records, and not keys. */
-  abstract readonly isPrivate: boolean;
-  readonly #options: WriteOptions | undefined;
 
   protected constructor(
     router: Router,
@@ -65,9 +62,6 @@ export abstract class KeyMoveSide {
     // A Redis database has no keyspace before its first write, and will then get the hash seed of the default keyspace.
     const hashSeed = (router.configOf(keyspace.name) ?? router.configOf(router.defaultKeyspace.name))?.hashSeed;
     const suffix = stagingKey(move.key, move.id, hashSeed, '');
-    // As in Redis, `maxmemory` (a soft bound) does not stop a move, whereas a keyspace's own bound does. The option is
-    // needed for replicas of release 0.6, which would apply `maxmemory` too.
-    this.#options = router.accounts.of(keyspace.name).bound?.isSoft === true ? { ignoresBound: true } : undefined;
     this.move = move;
     this.keyspace = keyspace;
     this.record = prefixes.record + suffix;
@@ -76,10 +70,6 @@ export abstract class KeyMoveSide {
 
   /** Changes the state of the record. Null stands for no record. */
   abstract swap(from: State | null, to: State | null): Promise<boolean>;
-  /** Destination, step 3: submits the write that completes the copy, if the record is open and the key absent. */
-  abstract store(command: Command): Promise<CommandResult>;
-  /** Source, step 4: hides the key as the value if `isUnchanged` holds, and turns the open record into `taken`. */
-  abstract take(isUnchanged: Guard): Promise<boolean>;
   /** Deletes the value and the record, if that is in `state`: step 6 at the source, and the cleanup of a failed move. */
   abstract discard(state: State): Promise<boolean>;
   /** Turns an unexpired value into the key if that name is free, and deletes the record: step 5, or the undoing of step 4. */
@@ -90,24 +80,19 @@ export abstract class KeyMoveSide {
   abstract discardExpired(): Promise<boolean>;
   abstract hasValue(reader: KvReader): boolean;
 
-  /** Source, step 1: opens the record, unless a backup has paused moves (move-pause.ts). */
-  begin(): Promise<boolean> {
-    return this.swap(null, 'open');
-  }
-
   /** Tests the record's state by a write, since a deposed leader could answer a read from a stale copy. */
   isIn(state: State | null): Promise<boolean> {
     return this.swap(state, state);
   }
 
   submit(command: Command): Promise<CommandResult> {
-    return submitted(this.keyspace, command, this.#options);
+    return submitted(this.keyspace, command);
   }
 
   /** Runs the calls in one log entry. Resolves to false if a guard or the condition of a call is not met. */
   protected async run(guards: readonly Guard[], calls: readonly Call[]): Promise<boolean> {
     const result = await this.submit({
-      ...commandOf(calls, this.isPrivate ? PRIVATE_RECORDS_LEVEL : 0),
+      ...commandOf(calls),
       ...(guards.length > 0 && { guards }),
     });
     const failure = result.replies?.find(isError);

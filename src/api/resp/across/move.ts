@@ -21,11 +21,9 @@ import { parseRecord, type KeyMove } from '../../../kv/move-record.js';
 import type { Guard, KeyString } from '../../../kv/types.js';
 import { revisionOfRecord } from '../../../replica/control/metadata/records.js';
 import type { Keyspace, Router } from '../../../replica/router.js';
-import { hasPrivateRecords } from '../../../replica/routing/collection-load.js';
 import { localConsistency } from '../../../replica/routing/supply.js';
 import { readOf } from '../keyspace-promises.js';
 import { copyOnce, loadIdOf, TRIES, type Route } from './copy.js';
-import { KeySide } from './legacy/key-side.js';
 import { PAUSE_MS_MAX } from './move-pause.js';
 import { absent, type KeyMoveSide } from './move-side.js';
 import { PrivateSide } from './private-side.js';
@@ -68,7 +66,7 @@ async function restore(source: KeyMoveSide): Promise<Outcome> {
 }
 
 /** Step 1. */
-async function begin({ checkRights, scheduler }: Route, source: KeyMoveSide): Promise<void> {
+async function begin({ checkRights, scheduler }: Route, source: PrivateSide): Promise<void> {
   for (let waitedMs = 0; !(await source.begin()); waitedMs += PAUSE_POLL_MS) {
     if (waitedMs > PAUSE_MS_MAX) throw new KvorumError('busy', 'A backup has paused MOVE');
     await new Promise<void>((resolve) => void scheduler.after(PAUSE_POLL_MS, resolve));
@@ -79,14 +77,14 @@ async function begin({ checkRights, scheduler }: Route, source: KeyMoveSide): Pr
 /** Steps 1 to 4. */
 async function take(
   route: Route,
-  source: KeyMoveSide,
-  destination: KeyMoveSide,
+  source: PrivateSide,
+  destination: PrivateSide,
 ): Promise<'taken' | 'stayed' | 'changed'> {
   const { key } = route;
-  const { isPrivate, value: target } = destination;
+  const { value: target } = destination;
   let isOpened = false;
   try {
-    const copied = await copyOnce({ ...route, target, isPrivate }, async (command, isLast) => {
+    const copied = await copyOnce({ ...route, target, isPrivate: true }, async (command, isLast) => {
       // Earlier chunks are reclaimed like any load, and may take longer than a record stays open.
       if (!isLast) return await destination.submit({ ...command, guards: [absent(key)] });
       isOpened = true;
@@ -111,11 +109,9 @@ async function take(
   }
 }
 
-function waitingText({ isPrivate, keyspace, move: { key }, value }: KeyMoveSide): string {
-  const place = isPrivate
-    ? `waits: rename or delete the new ${JSON.stringify(key.slice(0, SHOWN_KEY_BYTES))} to get it back`
-    : `is there as ${value}`;
-  return `Both databases got a new key of this name during the move. Until the name is free in keyspace ${keyspace.name}, the old value ${place}`;
+function waitingText({ keyspace, move: { key } }: KeyMoveSide): string {
+  const remedy = `rename or delete the new ${JSON.stringify(key.slice(0, SHOWN_KEY_BYTES))} to get it back`;
+  return `Both databases got a new key of this name during the move. Until the name is free in keyspace ${keyspace.name}, the old value waits: ${remedy}`;
 }
 
 export async function move(route: Route): Promise<number> {
@@ -123,8 +119,7 @@ export async function move(route: Route): Promise<number> {
   const droppable = [from.name, to.name].filter((name) => router.system?.isCreated(name) === true);
   for (let tries = 0; tries < TRIES; tries++) {
     const attempt: KeyMove = { id: loadIdOf(router), key, from: from.name, to: to.name, droppable };
-    const Side: SideClass = hasPrivateRecords(router) ? PrivateSide : KeySide;
-    const [source, destination] = [new Side(router, from, attempt), new Side(router, to, attempt)];
+    const [source, destination] = [new PrivateSide(router, from, attempt), new PrivateSide(router, to, attempt)];
     const taken = await take(route, source, destination);
     if (taken === 'changed') continue;
     if (taken === 'stayed') return 0;

@@ -9,8 +9,6 @@ import { absent, KeyMoveSide, requestOf, type Call } from './move-side.js';
 
 /** One side of a MOVE, whose record and value are private records of the key's group. */
 export class PrivateSide extends KeyMoveSide {
-  readonly isPrivate = true;
-
   constructor(router: Router, keyspace: Keyspace, move: KeyMove) {
     super(router, keyspace, move, { record: PRIVATE.move, value: PRIVATE.value });
   }
@@ -24,7 +22,8 @@ export class PrivateSide extends KeyMoveSide {
     return this.record.slice(this.record.indexOf('{'));
   }
 
-  override begin(): Promise<boolean> {
+  /** Source, step 1: opens the record, unless a backup has paused moves (move-pause.ts). */
+  begin(): Promise<boolean> {
     return this.swap(null, 'open', [], ['private.reclaim', MOVE_PAUSE + this.#tag]);
   }
 
@@ -33,6 +32,7 @@ export class PrivateSide extends KeyMoveSide {
     return this.run(guards, [this.#check(from), ...calls, change]);
   }
 
+  /** Destination, step 3: submits the write that completes the copy, if the record is open and the key absent. */
   async store(command: Command): Promise<CommandResult> {
     const calls = assertDefined(command.calls, 'only calls write a private value');
     const list = [requestOf(this.#check('open')), ...calls.list];
@@ -42,6 +42,7 @@ export class PrivateSide extends KeyMoveSide {
     return { ...result, replies, held: result.held !== false && !isUnmet(check) };
   }
 
+  /** Source, step 4: hides the key as the value if `isUnchanged` holds, and turns the open record into `taken`. */
   take(isUnchanged: Guard): Promise<boolean> {
     const stamp: Call = ['private.set', LAST_MOVE + this.#tag, String(this.move.id)];
     return this.swap('open', 'taken', [isUnchanged], ['private.take', this.value, this.move.key], stamp);

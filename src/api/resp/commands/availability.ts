@@ -1,7 +1,7 @@
 /** The conditions for data commands: a keyspace that can run them, and a cluster at their feature level. */
 import type { CallSpec } from '../../../commands/definition.js';
+import { COMPARISONS_LEVEL, LOWEST_LEVEL } from '../../../kv/feature-level.js';
 import { merges } from '../../../replica/capabilities.js';
-import { SUPPORTED_LEVEL } from '../../../state-machine/supported-level.js';
 import { admitCall, isBootstrapping } from '../../call-checks.js';
 import { needsCalls, orderNeededBy } from '../../leaderless.js';
 import { keyspaceOf, levelOf, type Client } from '../client.js';
@@ -23,19 +23,11 @@ async function bootstrapped(client: Client): Promise<void> {
 }
 
 /** Waits while a cluster that is being bootstrapped has not reached the level. Null: there is nothing to wait for. */
-export function awaitLevel(client: Client, level: number): Promise<void> | null {
+function awaitLevel(client: Client, level: number): Promise<void> | null {
   return levelOf(client) < level && isBootstrapping(client.server.router) ? bootstrapped(client) : null;
 }
 
-/** The highest feature level at which a command may run once it has waited for the level of a starting replica. */
-export function possibleLevelOf(client: Pick<Client, 'server'>): number {
-  const { router } = client.server;
-  const level = levelOf(client);
-  if (level === SUPPORTED_LEVEL) return level;
-  return (router.featureLevel?.settling ?? null) !== null || isBootstrapping(router) ? SUPPORTED_LEVEL : level;
-}
-
-export function refusalBelowLevel({ server }: Client, spec: Pick<CallSpec, 'level' | 'name'>): Refusal | null {
+function refusalBelowLevel({ server }: Client, spec: Pick<CallSpec, 'level' | 'name'>): Refusal | null {
   const refusal = admitCall(server.router, spec);
   if (refusal === null) return null;
   return new Refusal(`${refusal.code === 'no_leader' ? 'CLUSTERDOWN' : 'ERR'} ${refusal.detail}`, refusal.code);
@@ -55,9 +47,11 @@ export function availabilityOf(spec: CallSpec): Pick<CommandFacts, 'before' | 'u
     const need = orderNeededBy(spec, spec.writes ? request.shortLivedArguments() : []) ?? typeNeed;
     return leaderlessRefusal(keyspace, client.server.router, need);
   };
-  if (spec.level === 0) return { unavailable: refusalOfEngine };
+  // A merging keyspace takes the options GT and LT from a later level than the command.
+  const level = spec.name === 'zadd' ? COMPARISONS_LEVEL : spec.level;
+  if (level <= LOWEST_LEVEL) return { unavailable: refusalOfEngine };
   return {
-    before: (client) => awaitLevel(client, spec.level),
+    before: (client) => awaitLevel(client, level),
     unavailable: (client, request) => refusalOfEngine(client, request) ?? refusalBelowLevel(client, spec),
   };
 }

@@ -5,27 +5,24 @@
 import { systemClock } from '../../../base/clock.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
-import type { Arguments, CallSpec, OperationContext, OperationForm } from '../../../commands/definition.js';
-import { FALLBACKS } from '../../../commands/fallbacks.js';
+import type { Arguments, CallSpec, OperationContext } from '../../../commands/definition.js';
 import { LIGHT } from '../../../commands/light.js';
 import type { RangeReply } from '../../../commands/range-reply.js';
 import { readForEncoding } from '../../../commands/read.js';
-import { isError, WRONG_TYPE, type ErrorReply } from '../../../commands/replies.js';
-import { COMPARISON_LEVEL } from '../../../commands/strings.js';
+import { isError, WRONG_TYPE } from '../../../commands/replies.js';
 import { callNamed, COLLECTIONS_LEVEL, keysOf, sizeError, type SizeLimits } from '../../../commands/table.js';
 import type { Reply } from '../../../commands/types.js';
-import { ADMISSION_LEVEL } from '../../../kv/feature-level.js';
 import type { CallRequest, Calls, CommandResult, Item } from '../../../kv/types.js';
-import { merges, runsCalls } from '../../../replica/capabilities.js';
-import type { Keyspace, Router } from '../../../replica/router.js';
+import { runsCalls } from '../../../replica/capabilities.js';
+import type { Keyspace } from '../../../replica/router.js';
 import { SUPPORTED_LEVEL } from '../../../state-machine/supported-level.js';
 import { collectionPartitions, partitionCount } from '../../call-checks.js';
-import { awaitsMerge, orderNeededBy, type EngineNeed } from '../../leaderless.js';
+import { orderNeededBy } from '../../leaderless.js';
 import { keyspaceOf, levelOf, type Client } from '../client.js';
 import { Refusal } from '../replies.js';
 import { writeReply, type ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
-import { availabilityOf, awaitLevel } from './availability.js';
+import { availabilityOf } from './availability.js';
 import { readCommand, type AnyReadCommand, type RespCommand, type WriteCommand, type WritePlan } from './command.js';
 
 /** `isPartition` is true if the keyspace has several partitions. */
@@ -50,7 +47,7 @@ class KeyspaceContext implements OperationContext {
   readonly #leaderless: Keyspace['leaderless'];
 
   constructor({ leaderless, limits }: Keyspace) {
-    this.keyBytes = limits.keyBytesCeiling ?? limits.keyBytes;
+    this.keyBytes = LIMITS.keyBytesCeiling;
     this.valueBytes = limits.valueBytes;
     this.hasLeader = leaderless === null;
     this.#leaderless = leaderless;
@@ -65,29 +62,7 @@ class KeyspaceContext implements OperationContext {
   }
 }
 
-/** A group at level 0 logs the fallback. A plain leaderless one refuses it, with a message that names the operation. */
-function fallsBack(keyspace: Keyspace, router: Router): boolean {
-  if (keyspace.can.order) return (router.featureLevel?.current ?? 0) === 0;
-  return !merges(keyspace) && !awaitsMerge(router, keyspace);
-}
-
-/** The form in which a write is logged; null stands for a call. */
-function operationFormOf(
-  spec: CallSpec,
-  args: Arguments,
-  keyspace: Keyspace,
-  router: Router,
-): OperationForm | ErrorReply | null {
-  const blind = spec.toOperations?.(args, new KeyspaceContext(keyspace)) ?? null;
-  if (blind !== null || !fallsBack(keyspace, router)) return blind;
-  return FALLBACKS.get(spec.name)?.(args, new KeyspaceContext(keyspace)) ?? null;
-}
-
-function needOf(spec: CallSpec, args: Arguments, reason: string): EngineNeed {
-  return { of: orderNeededBy(spec, args)?.of ?? 'calls', reason };
-}
-
-function planWrite(spec: CallSpec, request: Request, keyspace: Keyspace, router: Router): WritePlan | Refusal {
+function planWrite(spec: CallSpec, request: Request, keyspace: Keyspace): WritePlan | Refusal {
   const { limits, partitions } = keyspace;
   const hasCalls = runsCalls(keyspace);
   const args = request.shortLivedArguments();
@@ -96,14 +71,16 @@ function planWrite(spec: CallSpec, request: Request, keyspace: Keyspace, router:
   request.onProgress();
   // Operations take several times the heap of their arguments, and no command has room for this many.
   const isTooWide = spec.toOperations !== undefined && request.count > LIMITS.unmeteredArguments;
-  const form = request.count > LIMITS.unmeteredArguments ? null : operationFormOf(spec, args, keyspace, router);
+  const form =
+    request.count > LIMITS.unmeteredArguments
+      ? null
+      : (spec.toOperations?.(args, new KeyspaceContext(keyspace)) ?? null);
   if (isError(form)) return Refusal.ofReply(form);
   const returnsOldValue = spec.returnsOldValue?.(args) === true;
   const oldValueKey = returnsOldValue ? request.byteString(1) : undefined;
   if (form !== null && form.operations.length <= LIMITS.batchOperations) {
     const answer: WritePlan['answer'] = (out, result) => writeReply(out, form.reply(result.operations));
-    const need = form.needsLeader === undefined ? undefined : needOf(spec, args, form.needsLeader);
-    return { operations: form.operations, need, oldValueKey, answer };
+    return { operations: form.operations, oldValueKey, answer };
   }
   // Only a call can change more keys than a command has operations, and a call cannot be split across partitions.
   if ((form !== null || isTooWide) && (!hasCalls || partitions !== undefined)) {
@@ -116,7 +93,10 @@ function planWrite(spec: CallSpec, request: Request, keyspace: Keyspace, router:
   }
   const isPartition = spec.readsUndeclaredKeys === true && partitions !== undefined;
   const command = { operations: NO_OPERATIONS, calls: callsOf([{ name: spec.name, args }], limits, isPartition) };
-  const need = hasCalls ? undefined : needOf(spec, args, `${spec.name.toUpperCase()} reads and writes`);
+  const what = `${spec.name.toUpperCase()}${spec.toOperations === undefined ? '' : ' with these options'}`;
+  const need = hasCalls
+    ? undefined
+    : { of: orderNeededBy(spec, args)?.of ?? 'calls', reason: `${what} reads and writes` };
   return { operations: NO_OPERATIONS, command, need, oldValueKey, answer: answerCall };
 }
 
@@ -125,12 +105,11 @@ export const LIGHT_PLAN: WritePlan = { operations: NO_OPERATIONS, answer: answer
 
 function lightFormOf({ isLight, level, toOperations }: CallSpec): Pick<WriteCommand, 'isLightCall'> {
   if (isLight === undefined || toOperations !== undefined) return {};
-  const levelMin = Math.max(level, ADMISSION_LEVEL);
   return {
     isLightCall(request, { keyBytes, valueBytes }, client) {
       const last = request.count - 1;
       const bytes = request.byteLength(1);
-      if (last > LIGHT.argumentsMax || bytes === 0 || bytes > keyBytes || levelOf(client) < levelMin) return false;
+      if (last > LIGHT.argumentsMax || bytes === 0 || bytes > keyBytes || levelOf(client) < level) return false;
       if (request.end(last) - request.start(1) > Math.min(valueBytes, LIGHT.argumentBytesMax)) return false;
       return isLight === true || isLight(request.argumentsAfter(0));
     },
@@ -145,7 +124,7 @@ export function writeCommandOf(spec: CallSpec): WriteCommand {
     kind: 'write',
     ...lightFormOf(spec),
     plan: (request, _limits, keyspace, client) =>
-      availability.unavailable?.(client, request) ?? planWrite(spec, request, keyspace, client.server.router),
+      availability.unavailable?.(client, request) ?? planWrite(spec, request, keyspace),
   };
 }
 
@@ -197,11 +176,4 @@ export const GET: RespCommand = readCommand<string, Item | undefined>({
 });
 
 /** SET with options. The dispatcher has a shortcut for `SET key value`, with or without EX or PX. */
-export const SET: RespCommand = {
-  ...writeCommandOf(callNamed('set')),
-  before: (client) => awaitLevel(client, COMPARISON_LEVEL),
-  needsBefore(request) {
-    for (let at = 3; at + 1 < request.count; at++) if (request.is(at, 'ifeq') || request.is(at, 'ifne')) return true;
-    return false;
-  },
-};
+export const SET: RespCommand = writeCommandOf(callNamed('set'));

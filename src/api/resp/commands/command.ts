@@ -34,8 +34,6 @@ export interface CommandFacts extends CommandMetadata {
    * rejects. Null: the request need not wait.
    */
   before?(client: Client, request: Request): Promise<void> | null;
-  /** Limits `before`, and the wait for the feature level, to the requests with certain options. */
-  needsBefore?(request: Request): boolean;
   /** Returns the reason why the command is not available to the client, with which MULTI refuses to queue it. */
   unavailable?(client: Client, request: Request): Refusal | null;
 }

@@ -7,7 +7,7 @@ import type { ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
 import { writesOnlyAtLeader } from '../semisync.js';
 import { SESSION_FLAGS, type LocalCommand, type RespCommand } from './command.js';
-import { redisVersionOf } from './handshake.js';
+import { REDIS_VERSION } from '../../../base/redis-version.js';
 import { endTransaction } from './transactions.js';
 import { readTime } from '../time.js';
 
@@ -187,10 +187,10 @@ export const CONNECTION_COMMANDS: readonly RespCommand[] = [
     arguments: [optional(integer('version', 'VERSION'))],
     since: '5.0.0',
     summary: 'Display some computer art and the Redis version',
-    run: (client, request, out) => {
+    run: (_client, request, out) => {
       const isWrong = request.count > 2 && request.is(1, 'version') && request.integer(2) === null;
       if (isWrong) out.error(NOT_AN_INTEGER.message);
-      else out.verbatim(`Redis ver. ${redisVersionOf(client)}\n`);
+      else out.verbatim(`Redis ver. ${REDIS_VERSION}\n`);
     },
   },
   {

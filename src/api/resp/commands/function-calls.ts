@@ -6,13 +6,12 @@ import { boundCall } from '../../../commands/function-calls.js';
 import { NO_LIBRARIES, type FoundFunction, type Libraries } from '../../../commands/libraries.js';
 import type { LibraryCompiler } from '../../../commands/library-compiler.js';
 import { isFunctionCall, refusedScript } from '../../../commands/scripts.js';
-import { FUNCTIONS_LEVEL } from '../../../kv/feature-level.js';
 import type { CallRequest } from '../../../kv/types.js';
 import { FUNCTION_NOT_FOUND, NOT_READ_ONLY } from '../../../lua/function-runtime.js';
 import { scriptsFailure } from '../../../lua/index.js';
 import { currentConsistency } from '../../../replica/routing/supply.js';
 import { needsCalls } from '../../leaderless.js';
-import { keyspaceOf, levelOf, type Client } from '../client.js';
+import { keyspaceOf, type Client } from '../client.js';
 import { isCutOff, unlessCutOff } from '../cut-off.js';
 import { leaderlessRefusal } from '../leaderless.js';
 import { maxMemoryRefusal } from '../max-memory.js';
@@ -20,7 +19,6 @@ import { Refusal } from '../replies.js';
 import { writeReply } from '../reply-writer.js';
 import type { Request } from '../request.js';
 import type { Queued, Transaction } from '../transaction.js';
-import { awaitLevel, refusalBelowLevel } from './availability.js';
 import type { RespCommand } from './command.js';
 import { changeLibraries, FunctionRequest } from './functions.js';
 import { callerOf, isSystemCurrent, reading, running } from './scripts.js';
@@ -43,7 +41,6 @@ function find(libraries: Libraries, name: Uint8Array | undefined): FoundFunction
 
 /** Catches up with the system group if the function is unknown here, or may have been changed. */
 function before(client: Client, request: Request): Promise<void> | null {
-  if (levelOf(client) < FUNCTIONS_LEVEL) return awaitLevel(client, FUNCTIONS_LEVEL);
   const { system } = client.server.router;
   if (system === undefined) return null;
   const control = system.functions;
@@ -54,10 +51,7 @@ function before(client: Client, request: Request): Promise<void> | null {
 
 function unavailable(client: Client, name: string): Refusal | null {
   const need = name === 'fcall' ? needsCalls('A function reads and writes') : undefined;
-  return (
-    leaderlessRefusal(keyspaceOf(client), client.server.router, need) ??
-    refusalBelowLevel(client, { name, level: FUNCTIONS_LEVEL })
-  );
+  return leaderlessRefusal(keyspaceOf(client), client.server.router, need);
 }
 
 /** Binds a call to a function of this replica's libraries. Only a leader supplies code that a call does not carry. */

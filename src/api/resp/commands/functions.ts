@@ -14,7 +14,6 @@ import type { LibraryCompiler } from '../../../commands/library-compiler.js';
 import type { ErrorReply } from '../../../commands/replies.js';
 import { oneOf, optional, string, word } from '../../../commands/syntax.js';
 import type { Reply } from '../../../commands/types.js';
-import { FUNCTIONS_LEVEL } from '../../../kv/feature-level.js';
 import type { FunctionControl } from '../../../replica/system-control.js';
 import { stepsPerByte } from '../../../replica/streams/pubsub/costs.js';
 import { functionsOf, mayUseLibraries } from '../../libraries.js';
@@ -26,7 +25,6 @@ import { errorLine } from '../replies.js';
 import { writeReply, type ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
 import { commandDenial, deny } from '../rights.js';
-import { awaitLevel } from './availability.js';
 import type { Answer, CommandFlag, LaterCommand } from './command.js';
 import { container, subcommandRefusal, type Subcommand } from './subcommands.js';
 
@@ -373,7 +371,6 @@ async function answerLater(client: Client, asked: FunctionRequest): Promise<Answ
 export const FUNCTION: LaterCommand = {
   ...CONTAINER,
   kind: 'later',
-  before: (client) => awaitLevel(client, FUNCTIONS_LEVEL),
   run(client, request) {
     const asked = FunctionRequest.of(client, request);
     return asked === null ? (out) => CONTAINER.run(client, request, out) : answerLater(client, asked);

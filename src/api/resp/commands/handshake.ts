@@ -1,12 +1,10 @@
 import { DEFAULT_USER } from '../../../access/access-control.js';
 import type { Principal } from '../../../access/principal.js';
 import type { ReplicaId } from '../../../base/brand.js';
-import { redisVersionAt } from '../../../base/redis-version.js';
+import { REDIS_VERSION } from '../../../base/redis-version.js';
 import { block, integer, optional, string } from '../../../commands/syntax.js';
-import { SUPPORTED_LEVEL } from '../../../state-machine/supported-level.js';
-import { isBootstrapping } from '../../call-checks.js';
 import { hostIn } from '../client-host.js';
-import { keyspaceOf, levelOf, type Client } from '../client.js';
+import { keyspaceOf, type Client } from '../client.js';
 import { CLIENT_NAME_BYTES_MAX } from '../limits.js';
 import { errorLine, Refusal } from '../replies.js';
 import type { ReplyWriter } from '../reply-writer.js';
@@ -15,12 +13,6 @@ import { writesOnlyAtLeader } from '../semisync.js';
 import { ownShard } from '../shards.js';
 import { SESSION_FLAGS, type Answer, type RespCommand } from './command.js';
 import { cString } from './subcommands.js';
-
-/** The reported Redis version. During bootstrap it is that of the highest feature level, since clients ask only once. */
-export function redisVersionOf(client: Client): string {
-  const level = levelOf(client);
-  return redisVersionAt(level === 0 && isBootstrapping(client.server.router) ? SUPPORTED_LEVEL : level);
-}
 
 const FACTS = { flags: SESSION_FLAGS, keys: [0, 0, 0], group: 'connection' } as const;
 
@@ -133,7 +125,7 @@ function writeHello(client: Client, out: ReplyWriter): void {
   out.text('server');
   out.text('redis');
   out.text('version');
-  out.text(redisVersionOf(client));
+  out.text(REDIS_VERSION);
   out.text('proto');
   out.integer(out.version);
   out.text('id');

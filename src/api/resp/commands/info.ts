@@ -16,7 +16,8 @@ import { countEvicted, countExpired, localStatuses } from '../removed-keys.js';
 import type { Request } from '../request.js';
 import { ownPartitions, slotGroups } from '../shards.js';
 import type { Answer, RespCommand } from './command.js';
-import { masterFollowed, modeOf, redisVersionOf, roleOf } from './handshake.js';
+import { REDIS_VERSION } from '../../../base/redis-version.js';
+import { masterFollowed, modeOf, roleOf } from './handshake.js';
 import { CONSTANT_FIELDS } from './info-constants.js';
 import { followersOf, type Follower } from './role.js';
 import { maxMemoryOf } from '../max-memory.js';
@@ -125,7 +126,7 @@ function server(client: Client): Fields {
   const { router, port } = client.server;
   const seconds = Math.floor(router.uptimeMs() / 1000);
   return [
-    ['redis_version', redisVersionOf(client)],
+    ['redis_version', REDIS_VERSION],
     ['kvorum_version', VERSION],
     ['redis_mode', modeOf(client)],
     ['os', `${type()} ${release()} ${machine()}`],

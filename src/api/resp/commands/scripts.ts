@@ -60,10 +60,9 @@ function argumentsOf(name: string, access: KeyAccess): readonly Argument[] {
   return [script, integer('numkeys'), anyNumber(key(access)), anyNumber(string('arg'))];
 }
 
-/** Null while loaded scripts are not replicated: there is no system group, or not all replicas are upgraded. */
+/** Null without a system group, where loaded scripts are not replicated. */
 function loadedScripts({ server }: Client): ScriptControl | null {
-  const scripts = server.router.system?.scripts;
-  return scripts?.isEnabled === true ? scripts : null;
+  return server.router.system?.scripts ?? null;
 }
 
 /** Looks in the cache, then in the system group: a flush or an eviction may empty the cache while a request is held. */
@@ -109,7 +108,7 @@ export function isSystemCurrent(client: Client, { functions }: SystemControl): b
 /** Catches up with the system group: a replica that has just started may lack the stored `lua-number-format`. */
 function awaitSettings(client: Client): Promise<void> | null {
   const { system } = client.server.router;
-  return system?.settings.isEnabled !== true || isSystemCurrent(client, system)
+  return system === undefined || isSystemCurrent(client, system)
     ? null
     : unlessCutOff(client, system.functions.catchUp());
 }

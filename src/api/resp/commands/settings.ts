@@ -8,8 +8,6 @@ import { eventFlags, shownFlags, type Settings } from '../settings.js';
 import { masterFollowed, roleOf } from './handshake.js';
 import { EVICTION_POLICIES, policyNamed } from '../../../base/eviction.js';
 import { LUA_NUMBER_FORMATS, memoryOf } from '../../../config/redis-options.js';
-import { EVICTION_LEVEL } from '../../../kv/feature-level.js';
-import { possibleLevelOf } from './availability.js';
 import { maxMemoryOf } from '../max-memory.js';
 
 /** A parameter of CONFIG GET and CONFIG SET. */
@@ -179,9 +177,7 @@ const MAX_MEMORY_POLICY: Setting = {
   refusal: (client, text) => {
     if (policyNamed(text) === 'noeviction') return null;
     const { can, engine } = keyspaceOf(client);
-    if (!can.order) return `the engine ${engine} cannot evict keys: use a raft or semisync keyspace`;
-    if (possibleLevelOf(client) >= EVICTION_LEVEL) return null;
-    return `eviction needs feature level ${EVICTION_LEVEL}: upgrade all replicas`;
+    return can.order ? null : `the engine ${engine} cannot evict keys: use a raft or semisync keyspace`;
   },
 };
 

@@ -42,7 +42,6 @@ import { readOfTransaction, refusalWithoutCalls, runsAsRead } from './read-trans
 import { flushRefusal, replicateQueued, scriptEntry, scriptHead, withCaller } from './scripts.js';
 import { subcommandRefusal } from './subcommands.js';
 import { timeCall } from '../../../commands/queued-calls.js';
-import { QUEUED_CALLS_LEVEL } from '../../../kv/feature-level.js';
 import { noteTime } from '../time.js';
 import { publishCall } from './pubsub.js';
 
@@ -104,7 +103,7 @@ export function enqueue(
   const refusal =
     command.unavailable?.(client, request) ??
     refusalWithoutCalls(client, command) ??
-    transaction.reserve(command, request, levelOf(client));
+    transaction.reserve(command, request);
   if (refusal !== null) return refusal;
   if (command.kind === 'read' || command.kind === 'write') return enqueueCall(client, transaction, command, request);
   if (name === 'function') {
@@ -209,8 +208,7 @@ function planExec(client: Client, request: Request, limits: SizeLimits): WritePl
   const guards = watches.take();
   endTransaction(client);
   if (why !== null) return why;
-  if (logsOrderedCommands(client, transaction))
-    transaction.queued = transaction.queued.map((each) => asCall(client, each));
+  if (logsOrderedCommands(transaction)) transaction.queued = transaction.queued.map((each) => asCall(client, each));
   const { queued } = transaction;
   const calls = withSearch(withFunctions(transaction.calls(), client), leaderSearches(client) ? guards : []);
   // The arguments of calls are not kept until the answer.
@@ -236,8 +234,8 @@ function withSearch(calls: readonly CallRequest[], guards: readonly Guard[]): re
  * True if the transaction's TIME and PUBLISH run with its data commands. Next to a change of subscriptions they stay at
  * this replica, where they see that change.
  */
-function logsOrderedCommands(client: Client, { isOrdered, locals, queued }: Transaction): boolean {
-  if (!isOrdered || locals === queued.length || levelOf(client) < QUEUED_CALLS_LEVEL) return false;
+function logsOrderedCommands({ isOrdered, locals, queued }: Transaction): boolean {
+  if (!isOrdered || locals === queued.length) return false;
   return !queued.some(({ command }) => command.name.endsWith('subscribe'));
 }
 

@@ -7,7 +7,7 @@ import type { Command, CommandResult, KeyString, KvReader } from '../../../kv/ty
 import type { Keyspace } from '../../../replica/router.js';
 import { MergedReader } from '../../../replica/routing/partitioned/merged-reader.js';
 import type { WriteStamp } from '../../../replica/streams/invalidation/invalidations.js';
-import { levelOf, shareName, type Client } from '../client.js';
+import { shareName, type Client } from '../client.js';
 import type { RespCommand } from '../commands/command.js';
 import type { ReplyObserver } from '../reply-queue.js';
 import type { Request } from '../request.js';
@@ -15,7 +15,6 @@ import { accessRequestOf } from '../rights.js';
 import type { Tracker } from './tracker.js';
 import type { Tracking } from './tracking.js';
 import { WrittenKeys } from './written-keys.js';
-import { RELEASE_0_6 } from '../../../base/releases.js';
 
 /** Returns the observer that tracking needs for a request, or null. */
 export function observerOf(client: Client, command: RespCommand, request: Request): ReplyObserver | null {
@@ -96,7 +95,7 @@ class TrackedRequest implements ReplyObserver {
     if (this.needsFootprint) this.#tracker.own.onStarted();
   }
 
-  /** Asks for a footprint if the calls alone do not give it. An older leader gives none, so the worst is assumed until then. */
+  /** Asks for a footprint if the calls alone do not give it. Until it arrives, the worst is assumed. */
   beforeSubmit(command: Command): Command {
     const { calls, operations } = command;
     const { keepAlive } = this.#tracking;
@@ -118,7 +117,6 @@ class TrackedRequest implements ReplyObserver {
     this.#callCount = calls.list.length;
     const needsChanges = this.needsFootprint || this.#changed?.wantsFootprint === true;
     if (!writes || !(needsChanges || this.#read === null || named.length > 0)) return command;
-    if (levelOf(this.#client) < RELEASE_0_6.level) return command;
     return { ...command, calls: { ...calls, list: calls.list.with(0, { ...first, wantsFootprint: true }) } };
   }
 

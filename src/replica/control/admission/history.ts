@@ -1,6 +1,5 @@
 import type { GroupId, ReplicaId } from '../../../base/brand.js';
 import type { Logger } from '../../../base/logger.js';
-import { RELEASE_0_8 } from '../../../base/releases.js';
 import type { Storage } from '../../../storage/storage.js';
 import type { Transport } from '../../../transport/transport.js';
 import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
@@ -10,7 +9,7 @@ import type { Roster } from '../members/roster.js';
 
 export interface HistoryOptions {
   readonly self: ReplicaId;
-  readonly storage: Pick<Storage, 'featureLevel' | 'folder' | 'formation' | 'history' | 'recordHistory'>;
+  readonly storage: Pick<Storage, 'folder' | 'formation' | 'history' | 'recordHistory'>;
   readonly transport: Pick<Transport, 'folderOf' | 'isUp'>;
   readonly logger: Logger;
   readonly members: ReadonlyMap<GroupId, AnyMember>;
@@ -103,12 +102,11 @@ export class History {
   }
 
   /**
-   * Without a system group, the first member by name mints the id once all members are connected and none has one. The
-   * feature level shows that every member would state its id.
+   * Without a system group, the first member by name mints the id once all members are connected and none has one.
    */
   #minted(): string | null {
     const { roster, self, storage, transport } = this.#options;
-    if (storage.folder === null || storage.formation !== null || storage.featureLevel < RELEASE_0_8.level) return null;
+    if (storage.folder === null || storage.formation !== null) return null;
     const defers = (id: ReplicaId): boolean => id > self && transport.isUp(id) && this.of(id) === null;
     return roster.ids.every((id) => id === self || defers(id)) ? identityFrom(storage.folder) : null;
   }

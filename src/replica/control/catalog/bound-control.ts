@@ -13,7 +13,7 @@ import {
 } from '../../accounts/alterations.js';
 import type { Keyspace } from '../../router.js';
 import type { SettingControl } from '../../system-control.js';
-import { isDroppable, itemsUnder, parse, replacement, type PlacedRecord } from '../metadata/records.js';
+import { isDroppable, itemsUnder, parse } from '../metadata/records.js';
 import type { SystemGroup } from '../metadata/system-group.js';
 
 /** The system group has one JSON document per altered keyspace. */
@@ -126,21 +126,4 @@ function alterationPut(
 
 export function alterationRemoval(reader: KvReader, keyspace: string): readonly Operation[] {
   return reader.has(PREFIX + keyspace) ? [{ op: 'delete', key: PREFIX + keyspace }] : [];
-}
-
-/** True for the only change that a replica of 0.5 follows: another `maxBytes` in the record of a created keyspace. */
-export function isResize(
-  record: PlacedRecord | undefined,
-  { boundScripts, eviction, maxBytes = 0 }: BoundOptions,
-): boolean {
-  if (record?.config.maxBytes === undefined || !isDroppable(record)) return false;
-  return maxBytes > 0 && boundScripts === undefined && (eviction === undefined || eviction === record.config.eviction);
-}
-
-/** Builds such a change; null if there is nothing to change. */
-export function resize(record: PlacedRecord | undefined, { maxBytes }: BoundOptions): readonly Operation[] | null {
-  if (record?.config.maxBytes === undefined || maxBytes === undefined || record.config.maxBytes === maxBytes)
-    return null;
-  if (record.splitting !== undefined) throw new KvorumError('busy', `Keyspace ${record.config.name} is being split`);
-  return replacement(record, { ...record, config: { ...record.config, maxBytes } });
 }

@@ -78,16 +78,14 @@ export function claim({ owners }: Claims, number: number, name: string): Operati
   return owners.get(number) === name ? put : { ...put, condition: ABSENT };
 }
 
-/** Builds the operation that frees a number. Releases up to 0.3 expect that of a dropped keyspace to be free. */
-export function release(number: number): Operation {
-  return { op: 'delete', key: PREFIX + number };
-}
-
 /** Builds the operations that make `numbers` permanent; none if they are. Number 0 is always the default keyspace. */
 export function claimsFor(numbers: ReadonlyMap<string, number>, claims: Claims): readonly Operation[] {
   const missing = [...numbers].filter(([name, number]) => number !== 0 && claims.owners.get(number) !== name);
   const puts = missing.map(([name, number]) => claim(claims, number, name));
   if (claims.areFixed) return puts;
-  const outdated = Array.from({ length: KEYSPACES_MAX }, (_, number) => release(number));
+  const outdated = Array.from({ length: KEYSPACES_MAX }, (_, number): Operation => ({
+    op: 'delete',
+    key: PREFIX + number,
+  }));
   return [{ op: 'put', key: FIXED_KEY, value: new Uint8Array(0), condition: ABSENT }, ...outdated, ...puts];
 }

@@ -1,10 +1,10 @@
 import { assertDefined } from '../../../base/assert.js';
 import type { ReplicaId } from '../../../base/brand.js';
-import { databaseName, DATABASES_LEVEL } from '../../../base/databases.js';
+import { databaseName } from '../../../base/databases.js';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import { KEYSPACES_MAX } from '../../../config/options.js';
 import type { KeyspaceConfig, Topology } from '../../../config/topology.js';
-import type { ClusterLevelView, Keyspace } from '../../router.js';
+import type { Keyspace } from '../../router.js';
 import type { DatabaseControl } from '../../system-control.js';
 import { claimsFor, firstFree, numbersOf, type Claims } from './database-numbers.js';
 import type { KeptNumbers } from './kept-numbers.js';
@@ -18,7 +18,6 @@ export interface DatabasesOptions {
   readonly topology: Pick<Topology, 'defaultKeyspace' | 'keyspaces'>;
   readonly replica: {
     readonly self: ReplicaId;
-    readonly level: ClusterLevelView;
     readonly accounts: Accounts;
     readonly numbers: Pick<KeptNumbers, 'keyspaces'>;
   };
@@ -45,17 +44,13 @@ export class Databases implements DatabaseControl {
     this.#options = options;
   }
 
-  get isEnabled(): boolean {
-    return this.#options.replica.level.current >= DATABASES_LEVEL;
-  }
-
   #numbers(claims: Claims): ReadonlyMap<string, number> {
     const { group, replica } = this.#options;
     return numbersOf(replica.numbers.keyspaces, group.records, claims);
   }
 
   get #needsClaims(): boolean {
-    if (this.#areClaimed || !this.isEnabled) return false;
+    if (this.#areClaimed) return false;
     const { claims } = this.#options.group;
     this.#areClaimed = claimsFor(this.#numbers(claims), claims).length === 0;
     return !this.#areClaimed;
@@ -87,7 +82,7 @@ export class Databases implements DatabaseControl {
     await new Promise<void>((resolve) => group.whenFollowed(resolve));
   }
 
-  /** Resolves when `numberFor` can be used: from DATABASES_LEVEL on, the topology's numbers are claimed first. */
+  /** Resolves when `numberFor` can be used: the topology's numbers are claimed first. */
   async prepare(): Promise<void> {
     if (this.#needsClaims) await this.#submitClaims();
   }
@@ -98,19 +93,10 @@ export class Databases implements DatabaseControl {
     const numbers = this.#numbers(claims);
     const owners = new Map([...claims.owners, ...[...numbers].map(([owner, number]) => [number, owner] as const)]);
     if (database === undefined) return numbers.get(name) ?? firstFree(owners, KEYSPACES_MAX);
-    this.#requireLevel(`Choosing the database number of keyspace ${name}`);
     const owner = owners.get(database) ?? name;
     if (owner === name) return database;
     const detail = `Database ${database} belongs to keyspace ${owner}, and a number never changes its keyspace`;
     throw new KvorumError('bad_request', detail);
-  }
-
-  #requireLevel(what: string): void {
-    if (this.isEnabled) return;
-    const { current, waitsFor } = this.#options.replica.level;
-    const waiting = waitsFor.length === 0 ? '' : ` (waiting for ${waitsFor.join(', ')})`;
-    const detail = `${what} needs feature level ${DATABASES_LEVEL}, and the cluster is at ${current}: upgrade all replicas${waiting}`;
-    throw new KvorumError('unsupported_operation', detail);
   }
 
   async confirm(database: number): Promise<void> {
@@ -135,10 +121,8 @@ export class Databases implements DatabaseControl {
 
   async #create(database: number): Promise<void> {
     try {
-      await this.#options.replica.level.settling;
       // A read fails sooner than a write if there is no quorum, and leaves nothing behind.
       await this.confirm(database);
-      this.#requireLevel(`Writing to database ${database}`);
       await this.#options.create(this.#configOf(database));
     } catch (thrown) {
       const error = toKvorumError(thrown);

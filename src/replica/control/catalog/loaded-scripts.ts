@@ -19,8 +19,6 @@ import type { LimitWait, ScriptControl } from '../../system-control.js';
 
 const PREFIX = 'script/';
 const FLUSH_KEY = 'scripts';
-/** The feature level from which all replicas look for scripts in the system group. */
-const SCRIPTS_LEVEL = 1;
 /** Bounds of the stored scripts. The leader scans them all to evict, which must take only milliseconds. */
 export const LOADED_SCRIPTS = { count: 5000, bytes: 16 * 1024 * 1024 } as const;
 
@@ -29,7 +27,6 @@ export interface LoadedScriptsOptions {
   readonly store: Pick<Keyspace, 'leader' | 'read' | 'submit'>;
   /** This replica's member of the system group. */
   readonly member: { readonly reader: KvReader; readonly caughtUp: boolean };
-  readonly level: { readonly current: number };
   readonly cache: ScriptCache;
   /** Resolves when every connected replica has applied what this one has. */
   readonly awaitPropagation: () => Promise<unknown>;
@@ -53,13 +50,9 @@ export class LoadedScripts implements ScriptControl {
     this.#followedFlush = this.#flushRevision;
   }
 
-  get isEnabled(): boolean {
-    return this.#options.level.current >= SCRIPTS_LEVEL;
-  }
-
   /** Without a quorum only the first request waits in vain, so that keyspaces which still have theirs are not held up. */
   get #isReachable(): boolean {
-    return this.isEnabled && (!this.#hasFailed || this.#options.store.leader() !== null);
+    return !this.#hasFailed || this.#options.store.leader() !== null;
   }
 
   get #flushRevision(): number {

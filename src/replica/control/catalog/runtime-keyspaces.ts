@@ -6,13 +6,11 @@ import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import { RELEASE_0_10 } from '../../../base/releases.js';
 import { systemScheduler, type Scheduler } from '../../../base/scheduler.js';
 import type { Candidate } from '../../../cluster/planner/types.js';
-import { beforeSwitch, isMerging } from '../../../config/conflicts.js';
 import { keyspaceFrom, type Voter } from '../../../config/keyspace.js';
 import type { Json } from '../../../config/option.js';
 import { KEYSPACES_MAX, PARTITIONS_MAX } from '../../../config/options.js';
 import type { KeyspaceConfig, Topology } from '../../../config/topology.js';
 import type { Membership } from '../../../engines/raft/membership.js';
-import { ALTERATIONS_LEVEL, EVICTION_LEVEL, MERGE_LEVEL } from '../../../kv/feature-level.js';
 import type { Command, CommandResult, Guard, Operation } from '../../../kv/types.js';
 import { scriptCache } from '../../../lua/index.js';
 import type { ClusterLevelView, Keyspace } from '../../router.js';
@@ -21,7 +19,7 @@ import type { Roster } from '../members/roster.js';
 import { Databases, type DatabasesOptions } from './databases.js';
 import { StoredSettings } from './stored-settings.js';
 import { conflictsChange, withoutConflicts } from './conflicts-change.js';
-import { claim, release } from './database-numbers.js';
+import { claim } from './database-numbers.js';
 import { candidatesOf, firstPlacement, withRunningLeader } from '../placement/first-placement.js';
 import { admitGroups } from '../placement/heap-room.js';
 import {
@@ -44,7 +42,7 @@ import { UserControl } from './user-control.js';
 import type { BoundOptions } from '../../../base/eviction.js';
 import type { Accounts } from '../../accounts/accounts.js';
 import { withoutBound } from '../../accounts/alterations.js';
-import { alterationRemoval, BoundControl, isResize, resize } from './bound-control.js';
+import { alterationRemoval, BoundControl } from './bound-control.js';
 import { MemberRequests } from '../members/control.js';
 import { departing, intentsGuard, isFenced } from '../members/intents.js';
 import { foundingMembership } from '../members/situation.js';
@@ -120,7 +118,7 @@ export class RuntimeKeyspaces implements SystemControl {
       catchUp: () => this.#catchUp(),
     });
     this.databases = new Databases({ ...options, until, create, catchUp: () => this.#catchUp() });
-    this.settings = new StoredSettings({ ...options, member: options.group.member, level: options.replica.level });
+    this.settings = new StoredSettings({ ...options, member: options.group.member });
     this.bounds = new BoundControl({ ...options, settings: this.settings, submit });
     this.placement = new PlacementControl({ ...options, clock: this.#clock, submit, until });
     this.recovery = new RecoveryControl({
@@ -132,7 +130,6 @@ export class RuntimeKeyspaces implements SystemControl {
     this.scripts = new LoadedScripts({
       store: options.store,
       member: options.group.member,
-      level: options.replica.level,
       cache: scriptCache,
       cachedAtPeers: options.cachedAtPeers,
       awaitPropagation: () => this.#options.awaitPropagation(),
@@ -179,8 +176,6 @@ export class RuntimeKeyspaces implements SystemControl {
   async create(name: string, options: Readonly<Record<string, Json>>): Promise<Keyspace> {
     if (this.#options.keyspace(name) !== undefined) throw exists(name);
     const config = keyspaceFrom(this.#options.topology, name, options, this.#voters);
-    if (isMerging(config)) await this.#requireLevel('conflicts: merge', MERGE_LEVEL);
-    if (config.maxBytes !== undefined) await this.#requireLevel('maxBytes', EVICTION_LEVEL);
     await this.#record(config, 'created');
     const created = await this.#ready(name);
     await this.#raiseForOlderLeaders(created);
@@ -191,8 +186,7 @@ export class RuntimeKeyspaces implements SystemControl {
   /** A leader of release 0.9 applies a revision floor, but logs none by itself. */
   async #raiseForOlderLeaders(keyspace: Keyspace): Promise<void> {
     const { group, replica } = this.#options;
-    const { current } = replica.level;
-    if (current === 0 || current >= RELEASE_0_10.level || !keyspace.can.order || group.floors.of(keyspace.name) === 0)
+    if (replica.level.current >= RELEASE_0_10.level || !keyspace.can.order || group.floors.of(keyspace.name) === 0)
       return;
     await this.#retried(() =>
       submitOnce(keyspace, { operations: [], minRevision: group.floors.next(keyspace.name, 0) }),
@@ -237,7 +231,7 @@ export class RuntimeKeyspaces implements SystemControl {
       const database = origin === 'topology' ? this.#positionOf(name) : this.databases.numberFor(config);
       const isCreated = origin === 'created' && database < KEYSPACES_MAX;
       const record: KeyspaceRecord = {
-        config: this.#readableByAll(withRunningLeader(config, membership.voters.filter(isUp))),
+        config: withRunningLeader(config, membership.voters.filter(isUp)),
         membership,
         database,
         ...placement,
@@ -253,11 +247,6 @@ export class RuntimeKeyspaces implements SystemControl {
     }
   }
 
-  /** An older replica would misread `conflicts: merge` in a record. The topology switches such a keyspace later. */
-  #readableByAll(config: KeyspaceConfig): KeyspaceConfig {
-    return this.#options.replica.level.current >= MERGE_LEVEL ? config : beforeSwitch(config);
-  }
-
   async #requireLevel(option: string, needed: number): Promise<void> {
     const { level } = this.#options.replica;
     await this.#until(() => level.current >= Math.min(needed, level.supported) || level.waitsFor.length > 0);
@@ -271,7 +260,6 @@ export class RuntimeKeyspaces implements SystemControl {
     const keyspace = this.#options.keyspace(name);
     if (keyspace === undefined) throw unknown(name);
     if (keyspace.can.order) throw withoutConflicts(name, keyspace.engine);
-    if (conflicts === 'merge') await this.#requireLevel('conflicts: merge', MERGE_LEVEL);
     await this.#change(name, (record) => conflictsChange(name, record, conflicts));
     await this.#options.awaitPropagation();
     return await this.#ready(name);
@@ -283,7 +271,7 @@ export class RuntimeKeyspaces implements SystemControl {
 
   async setBound(name: string, change: BoundOptions): Promise<Keyspace> {
     await this.#catchUp();
-    const { replica, topology } = this.#options;
+    const { topology } = this.#options;
     const unwritten = this.#options.keyspace(name) === undefined ? parseDatabaseName(name) : null;
     const like = this.#options.keyspace(unwritten?.like === topology.defaultKeyspace ? unwritten.like : name);
     if (like === undefined) throw unknown(name);
@@ -291,14 +279,9 @@ export class RuntimeKeyspaces implements SystemControl {
       const detail = `Keyspace ${name} has the engine ${like.engine}, and a bound needs raft or semisync`;
       throw new KvorumError('unsupported_operation', detail);
     }
-    if (replica.level.current < ALTERATIONS_LEVEL && isResize(this.#find(name), change))
-      await this.#change(name, (record) => resize(record, change));
-    else {
-      await this.#requireLevel(`This change of keyspace ${name}`, ALTERATIONS_LEVEL);
-      this.bounds.check(name, change); // An invalid change creates no database.
-      if (unwritten !== null) await this.databases.create(unwritten.database);
-      await this.bounds.alter(name, change);
-    }
+    this.bounds.check(name, change); // An invalid change creates no database.
+    if (unwritten !== null) await this.databases.create(unwritten.database);
+    await this.bounds.alter(name, change);
     await this.#options.awaitPropagation();
     return await this.#ready(name);
   }
@@ -366,9 +349,7 @@ export class RuntimeKeyspaces implements SystemControl {
           : `Keyspace ${name} is one of the databases that always exist: empty it with FLUSHDB`;
       throw new KvorumError('unsupported_operation', detail);
     }
-    const released = this.databases.isEnabled
-      ? alterationRemoval(this.#options.group.member.reader, name)
-      : [release(record.database)];
+    const released = alterationRemoval(this.#options.group.member.reader, name);
     const { floors, member } = this.#options.group;
     const noted = (): readonly Operation[] => [
       ...dropNote(member.reader, record),
@@ -499,7 +480,7 @@ export class RuntimeKeyspaces implements SystemControl {
     const membership = this.#options.replica.cluster.committed;
     if (!membership?.voters.length) throw new KvorumError('starting', 'The cluster has no members yet');
     const database = this.#positionOf(config.name);
-    return { config: this.#readableByAll(withoutBound(config)), database, membership, isOfTopology: true };
+    return { config: withoutBound(config), database, membership, isOfTopology: true };
   }
 
   #positionOf(name: string): number {

@@ -1,6 +1,5 @@
 /** The values of CONFIG SET, replicated in the system group as one JSON document per key `setting/<name>`. */
 import { Buffer } from 'node:buffer';
-import { DATABASES_LEVEL } from '../../../base/databases.js';
 import type { Operation } from '../../../kv/types.js';
 import type { RaftMember } from '../../groups/raft/member.js';
 import type { SettingChange, SettingControl, StoredSetting } from '../../system-control.js';
@@ -12,7 +11,6 @@ const PREFIX = 'setting/';
 export interface StoredSettingsOptions {
   /** This replica's member of the system group. */
   readonly member: Pick<RaftMember, 'reader' | 'writes'>;
-  readonly level: { readonly current: number };
   /** Resolves when every connected replica has applied what this one has. */
   readonly awaitPropagation: () => Promise<unknown>;
 }
@@ -25,10 +23,6 @@ export class StoredSettings implements SettingControl {
   constructor(options: StoredSettingsOptions) {
     this.#options = options;
     this.follow();
-  }
-
-  get isEnabled(): boolean {
-    return this.#options.level.current >= DATABASES_LEVEL;
   }
 
   /** Runs when the system group has applied something. */

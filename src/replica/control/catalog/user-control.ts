@@ -23,7 +23,7 @@ import type { ReplicaId } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
-import { ACL_RULES_LEVEL, DENIALS_LEVEL } from '../../../kv/feature-level.js';
+import { ACL_RULES_LEVEL } from '../../../kv/feature-level.js';
 import type { CommandResult, KvReader, Operation } from '../../../kv/types.js';
 import type { Keyspace } from '../../router.js';
 import type { NewToken, UserControl as Control } from '../../system-control.js';
@@ -170,7 +170,7 @@ export class UserControl implements Control {
       return { put: [after] };
     });
     if (!endsPassword) return;
-    // Earlier releases keep the connections of the old password open.
+    // Replicas of 0.9 keep the connections of the old password open.
     await this.#options.requireLevel('Closing its connections', ACL_RULES_LEVEL).catch((error: unknown) => {
       const detail = `The old password logs in no more. ${toKvorumError(error).message}. Send CLIENT KILL USER ${name} to each of those`;
       throw new KvorumError('outcome_unknown', detail);
@@ -226,8 +226,6 @@ export class UserControl implements Control {
       this.#checkRights();
       const change = next(known);
       if (Object.keys(change).length === 0) return;
-      if (change.put?.some(({ denied }) => denied !== undefined) === true)
-        await this.#options.requireLevel('Denying a user commands', DENIALS_LEVEL);
       if (change.put?.some(hasAclRules) === true)
         await this.#options.requireLevel('A user with these ACL rules', ACL_RULES_LEVEL);
       const { operations } = await this.#options.submit(changeOfUsers(revision, known.secret ?? mintSecret(), change));

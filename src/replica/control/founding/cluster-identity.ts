@@ -7,7 +7,7 @@ import { parse } from '../metadata/records.js';
 
 /** Key of the cluster identity in the system group. Versions before peer protocol 7 replicate it and ignore it. */
 const IDENTITY_KEY = 'cluster';
-/** Key of the list of the cluster's recoveries. Releases up to 0.8 replicate it and ignore it. */
+/** Key of the list of the cluster's recoveries. */
 const RECOVERIES_KEY = 'recoveries';
 /**
  * Exists while the metadata notes every name that has had a keyspace: from the founding until a restore or a recovery.

@@ -1,7 +1,6 @@
 import type { GroupId, ReplicaId } from '../../../base/brand.js';
 import type { Topology } from '../../../config/topology.js';
 import type { Membership } from '../../../engines/raft/membership.js';
-import { DECLARATIONS_LEVEL } from '../../../kv/feature-level.js';
 import { coreOf, isLeaderless, type MemberMap } from '../../groups/any-member.js';
 import type { RaftMember } from '../../groups/raft/member.js';
 import type { MembershipStatus } from '../../groups/raft/membership-effect.js';
@@ -14,8 +13,6 @@ export interface RosterOptions {
   readonly members: MemberMap;
   readonly topology: Pick<Topology, 'replicas'>;
   readonly firstKeyspace: FirstKeyspace;
-  /** The highest feature level that this replica or a peer has reached. */
-  level(): number;
   isRebuilding(group: GroupId): boolean;
   /** Whether the cluster still runs as it did without a voting keyspace, and awaits its bootstrap. */
   isUnfounded(): boolean;
@@ -42,7 +39,7 @@ export class Roster {
 
   get #source(): VotingMember | undefined {
     const { system } = this;
-    if (system !== null && !this.#isUpgraded && this.#options.level() >= DECLARATIONS_LEVEL) {
+    if (system !== null && !this.#isUpgraded) {
       const isNew = [system, this.#options.firstKeyspace.member].every((each) => each?.membershipStatus === 'unknown');
       // After an upgrade from 0.1, the system group begins with the founders, and has yet to show that they are a majority.
       this.#isUpgraded = system.revision > 0 || isNew;

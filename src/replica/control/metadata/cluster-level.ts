@@ -5,10 +5,14 @@
  *
  * A rise is recorded in the data directory before it is used, and is final: from then on older builds can neither open the directory nor connect,
  * and so never receive an entry or a snapshot that they cannot read.
+ *
+ * A new directory writes at LOWEST_LEVEL at once, but records and states no level until the first rise. So a recorded level
+ * also shows that all members have been up, on which self-repair relies.
  */
 import type { ReplicaId } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
 import type { Logger } from '../../../base/logger.js';
+import { LOWEST_LEVEL } from '../../../kv/feature-level.js';
 import { UnknownLevelError } from '../../../state-machine/supported-level.js';
 import type { Storage } from '../../../storage/storage.js';
 import type { LevelHandshake, Transport } from '../../../transport/transport.js';
@@ -37,7 +41,7 @@ export interface ClusterLevelOptions {
   onRaised(): void;
 }
 
-export class ClusterLevel implements ClusterLevelView, LevelHandshake {
+export class ClusterLevel implements ClusterLevelView {
   readonly supported: number;
   current: number;
   settling: Promise<void> | null = null;
@@ -54,11 +58,34 @@ export class ClusterLevel implements ClusterLevelView, LevelHandshake {
   constructor(options: ClusterLevelOptions) {
     this.#options = options;
     this.supported = options.supported;
-    this.current = options.storage.featureLevel;
+    this.current = Math.max(options.storage.featureLevel, LOWEST_LEVEL);
     if (this.current > this.supported)
       throw new UnknownLevelError(`The data directory of ${options.self}`, this.current, this.supported);
     this.#settleByMs = options.clock.monotonicMs() + SETTLE_MS;
     if (this.current < this.supported) this.settling = new Promise((resolve) => (this.#onSettled = resolve));
+  }
+
+  /** The levels that the handshake states and takes. */
+  handshake(): LevelHandshake {
+    const { storage } = this.#options;
+    return {
+      supported: this.supported,
+      get current() {
+        return storage.featureLevel;
+      },
+      conflictWith: (peer, theirs) => this.#conflictWith(peer, theirs),
+      onAccepted: (peer, theirs) => this.#onAccepted(peer, theirs),
+    };
+  }
+
+  /** True once all members have been up, as far as this replica knows. */
+  get isRecorded(): boolean {
+    return this.#options.storage.featureLevel > 0;
+  }
+
+  /** True once the highest level of this build is recorded. */
+  get isFinal(): boolean {
+    return this.#options.storage.featureLevel === this.supported;
   }
 
   /** Runs at every tick, also before the bootstrap. */
@@ -88,7 +115,7 @@ export class ClusterLevel implements ClusterLevelView, LevelHandshake {
     return this.#peers.get(peer)?.supported ?? 0;
   }
 
-  conflictWith(peer: string, theirs: FeatureLevels): string | null {
+  #conflictWith(peer: string, theirs: FeatureLevels): string | null {
     const { clock, self } = this.#options;
     const text = conflict(self, this, peer, theirs) ?? conflict(peer, theirs, self, this);
     this.#refused.delete(peer);
@@ -102,7 +129,7 @@ export class ClusterLevel implements ClusterLevelView, LevelHandshake {
     return refused !== undefined && this.#options.clock.monotonicMs() - refused.atMs < REFUSED_MS ? refused.text : null;
   }
 
-  onAccepted(peer: ReplicaId, theirs: FeatureLevels): void {
+  #onAccepted(peer: ReplicaId, theirs: FeatureLevels): void {
     this.#peers.set(peer, theirs);
     if (theirs.supported <= this.current) this.#settle();
   }
@@ -120,14 +147,13 @@ export class ClusterLevel implements ClusterLevelView, LevelHandshake {
     if (first.length > 0) this.#raise(this.#supportedByAll(first.filter((id) => id !== this.#options.self)));
   }
 
-  /** Adopts a level that the cluster is known to have reached. Throws storage_failed. */
-  raiseTo(level: number): void {
-    this.#raise(level);
+  /** The members have admitted this directory in place of a lost one, so all of them have been up. Throws storage_failed. */
+  onAdmitted(): void {
+    this.#raise(LOWEST_LEVEL);
   }
 
   /** Raises the level if that is possible now. Throws storage_failed. */
   check(): void {
-    if (this.current === this.supported) return;
     const reported = this.#others.map((id) => this.#peers.get(id)?.current ?? 0);
     this.#raise(Math.max(this.#applied, ...reported, this.#agreedNow()));
   }
@@ -147,10 +173,13 @@ export class ClusterLevel implements ClusterLevelView, LevelHandshake {
     return Math.min(this.supported, ...peers.map((id) => this.#supportedBy(id)));
   }
 
-  #raise(level: number): void {
-    if (level <= this.current) return;
-    this.#options.storage.recordFeatureLevel(level);
-    this.#options.logger.info('feature_level_raised', { from: this.current, to: level });
+  #raise(reached: number): void {
+    const { logger, storage } = this.#options;
+    if (reached <= storage.featureLevel) return;
+    // A peer of 0.9 may state a lower level until it has learned this one.
+    const level = Math.max(reached, LOWEST_LEVEL);
+    logger.info('feature_level_raised', { from: storage.featureLevel, to: level });
+    storage.recordFeatureLevel(level);
     this.current = level;
     this.#settle();
     this.#options.onRaised();

@@ -6,10 +6,9 @@ import { DATA_DIR, lockDataDirectory } from '../../../storage/data-directory.js'
 import { spaceLeft } from '../../../storage/disk-limits.js';
 import type { FileSystem } from '../../../storage/file-system.js';
 import {
-  allowsRuns,
   checkFormat,
   readIdentity,
-  withRunsFormat,
+  upgradedIdentity,
   writeIdentity,
   type IdentityFile,
 } from '../../../storage/identity.js';
@@ -80,8 +79,9 @@ export class StoppedDirectory {
       await checkpoints.migrate({
         freeBytes: () => spaceLeft(checkpointDir)?.freeBytes ?? 0,
         onBegin: () => {
-          if (purpose === 'read' || allowsRuns(identity)) return;
-          identity = withRunsFormat(identity);
+          const upgraded = upgradedIdentity(identity, true);
+          if (purpose === 'read' || upgraded === identity) return;
+          identity = upgraded;
           writeIdentity(fs, dir, identity);
         },
         logger: () => undefined,

@@ -8,7 +8,6 @@
 import type { GroupId, ReplicaId } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
 import type { Logger } from '../../../base/logger.js';
-import { RELEASE_0_4 } from '../../../base/releases.js';
 import type { Candidate } from '../../../cluster/planner/types.js';
 import type { Topology } from '../../../config/topology.js';
 import type { Operation } from '../../../kv/types.js';
@@ -247,8 +246,8 @@ export class DeadReplicas {
 
   /** Takes the dead sources of leaderless moves out of their groups. */
   #strand(record: PlacedRecord): Promise<unknown> | null {
-    const { store, system } = this.#options;
-    if (ENGINE_CAPABILITIES[record.config.engine].order || (system.reader.level ?? 0) < RELEASE_0_4.level) return null;
+    const { store } = this.#options;
+    if (ENGINE_CAPABILITIES[record.config.engine].order) return null;
     const moves = (record.moves ?? []).filter(
       ({ from, partition, to }) =>
         from !== null && this.excused(record, partition).includes(from) && (to === null || this.#options.isUp(to)),

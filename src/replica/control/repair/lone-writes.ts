@@ -5,7 +5,6 @@
 import type { GroupId, ReplicaId } from '../../../base/brand.js';
 import type { Prng } from '../../../base/prng.js';
 import type { RebuildMessage, RebuildRequest, RebuildResponse } from '../../../engines/messages.js';
-import { JOINT_FLOOR_LEVEL } from '../../../kv/feature-level.js';
 import { coreOf, isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import { SYSTEM_GROUP } from '../metadata/records.js';
 import type { IncarnationLinks } from './incarnation-links.js';
@@ -21,8 +20,6 @@ export interface LoneWritesOptions {
   readonly links: IncarnationLinks;
   /** The cluster's voters. */
   voters(): readonly ReplicaId[];
-  /** The cluster's feature level. */
-  level(): number;
   /** Whether the metadata gives `peer` a copy. A member whose data was set aside has lost the group's membership. */
   isSharedWith(group: GroupId, peer: ReplicaId): boolean;
   /** Whether the local copy is damaged, or is being rebuilt after damage. */
@@ -79,9 +76,7 @@ export class LoneWrites {
       // A joiner is intact only once its addition commits, which in a group of two needs `id` to be rebuilt first.
       const counts = member.core?.isIntact === true || isWitness;
       const runs = (voter: ReplicaId): boolean => (voter === self ? counts : !down.includes(voter));
-      const hasJointFloor = isWitness && this.#options.level() >= JOINT_FLOOR_LEVEL;
-      if (hasLoneWrites(member, id, runs, hasJointFloor))
-        return loneWritesObstacle(id, this.#options.nameOf(member), down);
+      if (hasLoneWrites(member, id, runs, isWitness)) return loneWritesObstacle(id, this.#options.nameOf(member), down);
     }
     return undefined;
   }

@@ -11,7 +11,6 @@ import {
 } from '../../../engines/messages.js';
 import type { OriginBatch } from '../../../engines/leaderless/types.js';
 import { readVote } from '../../../engines/semisync/vote.js';
-import { REPAIR_LEVEL } from '../../../kv/feature-level.js';
 import type { RejoinFloor } from '../../../storage/repair-record.js';
 import type { RecoveredGroup } from '../../../storage/storage.js';
 import { isLeaderless, type AnyMember, type MemberMap } from '../../groups/any-member.js';
@@ -138,7 +137,7 @@ export class Repair {
       isRebuilt: () =>
         this.#lostWithDisk.every((member) => this.#copiesOf(member) === 1) && !storage.repair.rebuildsAll,
       holdsOnlyCopy: (peer) => this.#whyKept(peer),
-      onAdmitting: () => host.level().raiseTo(REPAIR_LEVEL),
+      onAdmitting: () => host.level().onAdmitted(),
       onAdmitted: () => this.#onAdmitted(),
       onAdopted: (replaced) => this.#onAdopted(replaced),
       onRetiring: () => warnOfUnsentWrites(self, members.values(), logger),
@@ -227,7 +226,6 @@ export class Repair {
       members: this.#host.members,
       links: this.links,
       voters: () => this.#host.system()?.member.memberships.committed.membership.voters ?? [],
-      level: () => this.#options.storage.featureLevel,
       isSharedWith: (group, peer) => this.#host.system()?.isSharedWith(group, peer) ?? true,
       isDamaged: (group) =>
         this.isDamaged(group) ||
@@ -258,10 +256,10 @@ export class Repair {
     });
   }
 
-  /** Whether this replica repairs without an operator. That needs a data directory. */
+  /** Whether this replica repairs without an operator. That needs a data directory, and all members to have been up. */
   get isOn(): boolean {
     const { storage, topology } = this.#options;
-    return topology.repair.auto && storage.folder !== null && storage.featureLevel >= REPAIR_LEVEL;
+    return topology.repair.auto && storage.folder !== null && storage.featureLevel > 0;
   }
 
   /** True if this data directory has replaced an earlier one of the replica. */

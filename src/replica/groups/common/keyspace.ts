@@ -23,7 +23,6 @@ import type {
 import { loggedBytesOf, onlyRemoves, plainlyAdds } from '../../../commands/removals.js';
 import { diskBytesOf } from '../../disks/disk-rooms.js';
 import type { GroupDisks } from '../../disks/group-disks.js';
-import { ADMISSION_LEVEL } from '../../../kv/feature-level.js';
 
 export interface GroupKeyspaceOptions {
   readonly name: string;
@@ -98,14 +97,14 @@ export abstract class GroupKeyspace implements Keyspace, GroupAdmin {
   }
 
   /** Admits a command, or returns its error. A disk that refuses other writes still accepts those that remove. */
-  protected admit(command: Command, level = command.calls?.level ?? 0): KvorumError | null {
+  protected admit(command: Command): KvorumError | null {
     const refusal = this.#options.full?.() ?? null;
     if (refusal !== null && !acceptsDeletes(refusal)) return refusal;
     const { disks } = this;
     if (refusal === null && (disks === null || disks.rooms.areAmple)) return null;
     if (onlyRemoves(command)) return disks?.laggingRefusal ?? disks?.refusal('deleteBytes', 0) ?? null;
     const { calls } = command;
-    if (calls === undefined || level < ADMISSION_LEVEL || disks === null) {
+    if (calls === undefined || disks === null) {
       return refusal ?? this.#admitBytes(loggedBytesOf(command));
     }
     // The leader judges calls by what they stage (execution/disk-admission.ts). Those that cannot pass are spared the trip.

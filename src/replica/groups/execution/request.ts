@@ -10,7 +10,7 @@ import { countCalls, readLevel, type DecodedCommand } from '../../../kv/command-
 import { BATCH, COMMAND, OPERATION, OPERATION_KINDS, REQUEST } from '../../../kv/command-fields.js';
 import { DecodeError } from '../../../kv/decode-error.js';
 import { ADMISSION_LEVEL, LEASES_LEVEL } from '../../../kv/feature-level.js';
-import type { CallRequest, Calls, Command } from '../../../kv/types.js';
+import type { CallRequest, Calls } from '../../../kv/types.js';
 
 /** A command that was not decoded, because its arguments would not fit the heap. */
 export interface OversizedCommand {
@@ -42,18 +42,12 @@ export function needsLeader(calls: Calls | undefined): calls is Calls {
   const level = calls?.level ?? 0;
   // A logged SCRIPT LOAD or SCRIPT FLUSH changes no key, but the script cache of every member.
   if (level >= ADMISSION_LEVEL) return calls?.list.length !== 1 || calls.list[0]?.name !== 'script';
+  // A replica of 0.9 proposes at a lower level until it has learned that of its peers.
   return level >= 1 && calls?.list.some(isScriptRequest) === true;
 }
 
 export function isScriptRequest({ script }: CallRequest): boolean {
   return script !== undefined;
-}
-
-/** The command as it is logged at feature level 0, where every replica runs a script from its source. */
-export function withoutScriptRequests(command: Command): Command {
-  const { calls } = command;
-  if (calls?.list.some(isScriptRequest) !== true) return command;
-  return { ...command, calls: { ...calls, list: calls.list.map(({ args, name }) => ({ name, args })) } };
 }
 
 /** Omits repeated sources and those in `sent`: a batch carries each source once, so the leader never misses one. */

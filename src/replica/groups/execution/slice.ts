@@ -9,7 +9,6 @@ import type { ByteWriter } from '../../../kv/byte-writer.js';
 import type { DecodedCommand } from '../../../kv/command-decoder.js';
 import { writeCommand } from '../../../kv/command-encoder.js';
 import { BATCH } from '../../../kv/command-fields.js';
-import { ADMISSION_LEVEL } from '../../../kv/feature-level.js';
 import type { Calls, Command, Guard, ScriptMessage } from '../../../kv/types.js';
 import { scriptsFailure } from '../../../lua/index.js';
 import type { StagedRequest } from './disk-admission.js';
@@ -138,20 +137,15 @@ export class Slice {
 
   #run(calls: Calls): Answer {
     const projection = this.#projection;
-    if (this.sheds && (calls.level ?? 0) >= ADMISSION_LEVEL && !isLight(calls)) return this.#fail(calls, shed());
+    if (this.sheds && !isLight(calls)) return this.#fail(calls, shed());
     const hasScripts = calls.list.some(isScriptRequest);
     const failure = hasScripts ? scriptsFailure() : null;
     if (failure !== null) return this.#refuse(calls, calls.list.length, lineOf(failure));
     const complete = hasScripts ? withCurrentCode(calls, this.#libraries) : calls;
     const staged = complete instanceof KvorumError ? complete : this.#stage(complete);
-    if (staged instanceof KvorumError) {
-      const knowsRefusals = (calls.level ?? 0) >= ADMISSION_LEVEL;
-      return knowsRefusals ? this.#fail(calls, staged) : this.#refuse(calls, calls.list.length, lineOf(staged));
-    }
+    if (staged instanceof KvorumError) return this.#fail(calls, staged);
     const { replies, tx } = staged;
-    const { level = 0 } = calls;
-    // A proposer below this level cannot read the refusal, and has judged the request by its arguments.
-    const refusal = level >= ADMISSION_LEVEL ? (this.#admit?.({ tx, hasScripts }, replies) ?? null) : null;
+    const refusal = this.#admit?.({ tx, hasScripts }, replies) ?? null;
     if (refusal !== null) return this.#fail(calls, refusal);
     try {
       if (!this.#effects.defer(tx, calls)) this.#write(effectsCommand(tx.done, calls));
@@ -187,8 +181,7 @@ export class Slice {
   #stage(calls: Calls): ReturnType<Projection['stage']> | KvorumError {
     try {
       const { policy } = this.#limits;
-      const hurries =
-        this.isHurried && policy !== undefined && policy.timeMs > HURRIED_MS && (calls.level ?? 0) >= ADMISSION_LEVEL;
+      const hurries = this.isHurried && policy !== undefined && policy.timeMs > HURRIED_MS;
       const staged = this.#projection.stage(
         calls,
         hurries ? limitsOf({ ...policy, timeMs: HURRIED_MS }) : this.#limits,

@@ -35,7 +35,6 @@ import { storableKeys } from '../../../commands/table.js';
 import { keysOfCommand } from '../../../commands/command-keys.js';
 import { MergeRequest } from './merge-queue.js';
 import { bytesOfKeys } from './quorum-reads.js';
-import { FORMAT_LEVEL } from '../../../kv/feature-level.js';
 import { withDeadlines } from './deadlines.js';
 
 /** Passes a write that has met a damaged block to another replica; returns false if the write is to fail. */
@@ -141,7 +140,7 @@ export class LeaderlessKeyspace extends GroupKeyspace {
     const refusal =
       this.refusal() ??
       (deletes === null ? this.#unsupported(command) : null) ??
-      this.admit(command, FORMAT_LEVEL) ??
+      this.admit(command) ??
       this.#shortage(level);
     if (refusal !== null) return waiter.onError(token, refusal);
     const damage = this.#damageAt(command.operations.flatMap((each) => ('key' in each ? each.key : [])));
@@ -217,7 +216,7 @@ export class LeaderlessKeyspace extends GroupKeyspace {
   #fetchAndWrite(command: Command, waiter: WriteWaiter, token: number, level: Level, options?: WriteOptions): void {
     const { fetching } = this.#member.writes;
     const readLevel = this.#readLevelOf(command, level, options);
-    const keys = isLocal(readLevel) ? NO_KEYS : storableKeys(keysOfCommand(command, options?.onProgress), this.limits);
+    const keys = isLocal(readLevel) ? NO_KEYS : storableKeys(keysOfCommand(command, options?.onProgress));
     if (keys.length === 0 && fetching.isEmpty) {
       const damage = this.#write(command, waiter, token, level, options);
       if (damage !== null) this.#divert(command, damage, waiter, token, { ...options, level });
@@ -322,7 +321,7 @@ export class LeaderlessKeyspace extends GroupKeyspace {
       const detail = `At level ${level} at most ${LIMITS.probeKeys} keys are read at a time`;
       return waiter.onError(token, new KvorumError('too_many_operations', detail));
     }
-    const probed = storableKeys(keys, this.limits);
+    const probed = storableKeys(keys);
     if (bytesOfKeys(probed) > LIMITS.probeBytes) {
       const detail = `At level ${level} the keys of one read have at most ${LIMITS.probeBytes} bytes`;
       return waiter.onError(token, new KvorumError('request_too_large', detail));

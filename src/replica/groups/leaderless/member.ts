@@ -20,9 +20,6 @@ import type { GossipDelta, GossipDigest, LeaderlessMessage } from '../../../engi
 import type { OriginBatch } from '../../../engines/leaderless/types.js';
 import type { ClockMessage, EngineMessage } from '../../../engines/messages.js';
 import { DottedKv, type DottedView } from '../../../kv/dotted/index.js';
-import { FORMAT_LEVEL } from '../../../kv/feature-level.js';
-import { isMergeBatch, levelOfBatch } from '../../../kv/merged/effects.js';
-import { isMergedPiece, levelOfPiece } from '../../../kv/merged/pieces.js';
 import type { GroupReader } from '../../../kv/merged/reader.js';
 import type { PageDigest } from '../../../kv/page-digest.js';
 import type { GroupMember, MemberOutput } from '../group-member.js';
@@ -180,8 +177,7 @@ export class LeaderlessMember implements GroupMember {
     });
     const mayWrite = (): boolean => !this.#removed && options.maySettle?.() !== false;
     this.#settler = new Settler({ self, core, kv, time: options.time, writes: this.writes, mayWrite });
-    const level = (): number => options.featureLevel?.() ?? FORMAT_LEVEL;
-    this.#restater = new Restater({ kv, writes: this.writes, level, mayWrite });
+    this.#restater = new Restater({ kv, writes: this.writes, mayWrite });
     this.#arranger = new Arranger(options, kv, this.#transfers, () => this.closed || this.#isHalted);
     this.feed = this.#createFeed();
     this.#applyRecovered();
@@ -349,8 +345,6 @@ export class LeaderlessMember implements GroupMember {
     if (this.withholdsState && message.type === 'fullSyncRequest') return;
     if (this.#isHalted && NEED_WHOLE_STATE.has(message.type)) return;
     if (message.type === 'gossipDigest' && !this.#met.has(message.from)) this.#meet(message);
-    if (message.type === 'fullSyncItems' && isMergedPiece(message.items))
-      this.#options.onMergeData?.(levelOfPiece(message.items));
     switch (message.type) {
       case 'gossipDelta':
         this.#onDelta(message);
@@ -608,8 +602,6 @@ export class LeaderlessMember implements GroupMember {
     const { afterPersist, persist } = effects;
     const messages = this.#digests.leaving(effects.messages);
     if (persist === null) return { messages, afterPersist, persist: null };
-    for (const { payload } of this.#kv.merged.hasGenerations ? [] : persist.batches)
-      if (isMergeBatch(payload)) this.#options.onMergeData?.(levelOfBatch(payload));
     const records = persist.batches.map((batch) => entryRecord(this.group, batch));
     return { messages, afterPersist, persist: { batch: persist.batch, records, mustSync: true } };
   }

@@ -95,6 +95,7 @@ export class MergeExecutor {
     const { keepAlive } = options;
     const reader = options.reader();
     const state = options.state();
+    // No replica writes below this level. The tests of the readers of format 1 get their batches this way.
     const hasGenerations = state.hasGenerations || options.level() >= GENERATIONS_LEVEL;
     const formats = { hasGenerations, hasComparisons: options.level() >= COMPARISONS_LEVEL };
     const recorder = new EffectRecorder(state, reader, options.origin(), formats, options.closedTo);

@@ -51,8 +51,6 @@ export interface LeaderlessMemberOptions extends MemberOptions {
   merges?(): boolean;
   /** Whether the member may write without a request: not during a split, nor while its partition leaves this replica. */
   maySettle?(): boolean;
-  /** Called before a peer's first merge batch or merged key of a feature level is stored, which no older release can read. */
-  onMergeData?(level: number): void;
   /** The feature level of the cluster; by default the highest. */
   featureLevel?(): number;
   readonly expectsHandover?: MergeQueueOptions['expectsHandover'];

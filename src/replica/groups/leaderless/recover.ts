@@ -5,7 +5,6 @@ import { decodeBatch } from '../../../engines/leaderless/batch-codec.js';
 import type { RecoveredOrigin } from '../../../engines/leaderless/events.js';
 import type { OriginBatch, Vector } from '../../../engines/leaderless/types.js';
 import type { Entry } from '../../../engines/raft/messages.js';
-import { isCompressed } from '../../../kv/compressed-batch.js';
 import type { LogRecord, RecoveredGroup } from '../../../storage/storage.js';
 import { checkpointRecord } from '../common/checkpointer.js';
 import type { LogPosition } from '../common/log-retention.js';
@@ -70,9 +69,9 @@ export function originIn(log: GroupId): OriginId {
 }
 
 /** Converts a batch to a WAL record. */
-export function entryRecord(group: GroupId, { origin, seq, boot, encoded, payload }: OriginBatch): LogRecord {
+export function entryRecord(group: GroupId, { origin, seq, boot, encoded }: OriginBatch): LogRecord {
   const entry: Entry = { index: logIndex(seq), term: term(boot), kind: 'commands', payload: encoded };
-  return { kind: 'entry', group: originLog(group, origin), entry, compressed: isCompressed(payload) };
+  return { kind: 'entry', group: originLog(group, origin), entry };
 }
 
 function batchOf(group: GroupId, origin: OriginId, { index, term: boot, payload }: Entry): OriginBatch {

@@ -1,12 +1,9 @@
 import type { DottedView } from '../../../kv/dotted/index.js';
-import { GENERATIONS_LEVEL } from '../../../kv/feature-level.js';
 import type { WritePath } from './write-path.js';
 
 export interface RestaterOptions {
   readonly kv: Pick<DottedView, 'merged'>;
   readonly writes: Pick<WritePath, 'submit'>;
-  /** The feature level of the cluster, as far as this replica knows. */
-  level(): number;
   mayWrite(): boolean;
 }
 
@@ -20,8 +17,8 @@ export class Restater {
   }
 
   get hasWork(): boolean {
-    const { hasGenerations, isUsed, stragglers } = this.#options.kv.merged;
-    return isUsed && stragglers.mayExist && (hasGenerations || this.#options.level() >= GENERATIONS_LEVEL);
+    const { isUsed, stragglers } = this.#options.kv.merged;
+    return isUsed && stragglers.mayExist;
   }
 
   /** Called after each delivery, and once per tick, which repeats a failed write. Throws `checkpoint_corrupt`. */

@@ -32,8 +32,6 @@ export interface EvictorOptions extends UseReportsOptions {
   isCurrent(): boolean;
   /** The log, if this member leads and has applied all entries of its predecessors; otherwise null. */
   ledLog(): LeaderLog | null;
-  /** The feature level at which the member writes. */
-  level(): number;
   /** False while no entry of the leader's own may be appended. */
   mayAppend(): boolean;
   /** Appends an entry, unless the engine refuses it. */
@@ -223,7 +221,7 @@ export class Evictor {
     // Writes may be waiting, so a fence that hides all cold keys is moved without a tick.
     if (chosen.length === 0) return fence < options.state.kv.reader.revision ? this.#ask() : undefined;
     const builder = (this.#builder ??= new BatchBuilder(true));
-    builder.addCommand(evictCommand(chosen, victims.isVolatile, fence, options.level()));
+    builder.addCommand(evictCommand(chosen, victims.isVolatile, fence));
     const before = log.lastIndex;
     options.append(builder.take());
     if (log.lastIndex === before) return;

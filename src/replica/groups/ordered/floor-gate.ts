@@ -8,8 +8,6 @@ export interface FloorGateOptions {
   readonly required: () => number | null;
   /** Whether the log has a forced promotion that is not applied yet. */
   readonly isForcing: () => boolean;
-  /** The feature level at which the group writes. */
-  readonly level: () => number;
   /** The cluster time, in milliseconds since 1970. */
   readonly nowMs: () => number;
   /** The last index of the log; null unless this member leads, and has applied an entry of its term. */
@@ -35,7 +33,6 @@ export class FloorGate {
     const required = this.#options.required();
     if (required === null || this.#options.isForcing()) return true;
     if (state.revision >= required && !state.kv.awaitsFloor) return false;
-    if (this.#options.level() === 0) return false; // That level has no such entry.
     // An entry that is not applied yet may be the floor, or may close or reopen the group.
     if (this.#options.ledIndex() !== state.index) return true;
     // A closed group ignores the floor, and must get the command that reopens it.

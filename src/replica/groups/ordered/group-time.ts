@@ -13,8 +13,6 @@ export interface GroupTimeOptions {
   readonly state: Pick<AppliedState, 'index' | 'kv'>;
   /** The last index of the log. */
   lastIndex(): number;
-  /** True if timestamps carry their lag, which they do from feature level 3 on. */
-  logsLag(): boolean;
 }
 
 /**
@@ -64,15 +62,7 @@ export class GroupTime {
     if (timeMs === this.#appliedMs) return;
     this.#appliedMs = timeMs;
     if (this.#hasTaken && timeMs <= this.#lastMs) return;
-    const seenMs = this.#options.logsLag() ? 0 : this.#seenLagMs(timeMs);
-    this.#record(timeMs, Math.max(lagMsOf(state.kv.lag), seenMs));
-  }
-
-  /** Stands in for a logged lag: a member keeps a large one that it has seen itself. */
-  #seenLagMs(timeMs: number): number {
-    const { agreed } = this.#options;
-    const latestMs = agreed.latestMs();
-    return this.#lagMs > AGREE_MS || latestMs > agreed.nowMs() + AGREE_MS ? latestMs - timeMs : 0;
+    this.#record(timeMs, lagMsOf(state.kv.lag));
   }
 
   /** Ends a tenure: the timestamps of other leaders replace those that this member has taken. */

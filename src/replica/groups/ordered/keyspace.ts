@@ -18,13 +18,11 @@ import type {
   WriteOptions,
   WriteWaiter,
 } from '../../router.js';
-import { withChannelRights } from './channel-rights.js';
 import { isStillAllowed } from '../common/session-waits.js';
 import type { GroupLevel } from './group-level.js';
 import type { LogReader } from './log-reader.js';
 import type { WriteLevels } from './write-levels.js';
 import type { LightCall } from '../../../kv/batch-builder.js';
-import { ADMISSION_LEVEL } from '../../../kv/feature-level.js';
 import type { GroupDisks } from '../../disks/group-disks.js';
 import type { PartitionAccount } from '../../accounts/account.js';
 import { mayGrow } from '../../../commands/removals.js';
@@ -55,7 +53,6 @@ interface KeyspaceMember {
   readonly account: PartitionAccount | null;
   readonly logReader: LogReader;
   copy(): Promise<StateCopy>;
-  asRetry(command: Command): Command;
 }
 
 /** The keyspace of one leader-based group, whose log orders all writes. */
@@ -111,18 +108,17 @@ export abstract class OrderedKeyspace extends GroupKeyspace {
 
   call(name: string, words: CallWords, waiter: WriteWaiter, token: number): boolean {
     const { groupLevel, writes } = this.#member;
-    const level = groupLevel.current;
-    if (level < ADMISSION_LEVEL || (this.can.writeQuorum && this.leaderId !== this.#options.self)) return false;
+    if (this.can.writeQuorum && this.leaderId !== this.#options.self) return false;
     if (this.refusal() !== null || !this.hasAmpleRoom || this.#overBound(undefined) !== null) return false;
-    writes.call({ name, words, level, limits: this.limits }, waiter, token);
+    writes.call({ name, words, level: groupLevel.current, limits: this.limits }, waiter, token);
     return true;
   }
 
   submit(given: Command, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
     const { writes } = this.#member;
-    const command = this.#member.groupLevel.stamp(this.#member.asRetry(given));
+    const command = this.#member.groupLevel.stamp(given);
     const refusal = this.refusal() ?? this.#overBound(options, command) ?? this.admit(command);
-    const answered = refusal ?? this.#atLevel(withChannelRights(command, waiter), options);
+    const answered = refusal ?? this.#atLevel(waiter, options);
     if (answered instanceof KvorumError) waiter.onError(token, answered);
     else if (!this.mustWait(options)) writes.submit(command, answered, token);
     else {

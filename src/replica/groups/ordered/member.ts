@@ -13,7 +13,7 @@ import type { EngineMessage, ReplayRequest, ReplayResponse } from '../../../engi
 import type { Membership, MembershipPair } from '../../../engines/raft/membership.js';
 import { appliedBytes, type BatchCompressor } from '../../../kv/compressed-batch.js';
 import type { PageDigest } from '../../../kv/page-digest.js';
-import type { Command, KvReader } from '../../../kv/types.js';
+import type { KvReader } from '../../../kv/types.js';
 import type { KvStateMachine } from '../../../state-machine/index.js';
 import type { CheckpointMark, LogRecord } from '../../../storage/storage.js';
 import type { StateCopy } from '../../group-admin.js';
@@ -288,11 +288,6 @@ export abstract class OrderedMember<
   /** The feature level at which this member writes. */
   get featureLevel(): number {
     return this.groupLevel.current;
-  }
-
-  /** Returns the command to propose for a request that may be a retry (KvStateMachine.asRetry). */
-  asRetry(command: Command): Command {
-    return this.applied.kv.asRetry(command);
   }
 
   /** A hash of the whole state, equal on replicas that have applied the same entries. It reads every key. */

@@ -12,7 +12,7 @@ import { Writes, type WritesOptions } from '../common/writes.js';
 import type { Declined, Executor } from '../execution/executor.js';
 import type { EntryPublisher } from '../execution/publisher.js';
 import { readChunk, ReceiptAssembler, type Receipt } from '../execution/receipt.js';
-import { encodeRequest, needsLeader, withoutScriptRequests, withoutSentSources } from '../execution/request.js';
+import { encodeRequest, needsLeader, withoutSentSources } from '../execution/request.js';
 import type { AppliedState } from './applied-state.js';
 import { DeferredAnswers, type UnappliedEntry } from './deferred-answers.js';
 import { NO_RESULTS, type EntryResult } from './entry-results.js';
@@ -129,8 +129,7 @@ export abstract class OrderedWrites extends Writes {
   protected override encode(command: Command, builder: BatchBuilder): void {
     const { calls, guards } = command;
     const searches = guards?.some(({ unwrittenFrom }) => unwrittenFrom !== undefined) === true;
-    if (!needsLeader(calls) || (!searches && this.#options.executor.passes(calls)))
-      return builder.addCommand(withoutScriptRequests(command));
+    if (!needsLeader(calls) || (!searches && this.#options.executor.passes(calls))) return builder.addCommand(command);
     builder.addCommand({ ...command, calls: withoutSentSources(calls, this.#sources) }, this.#options.keepAlive);
     this.#needsLeader = true;
     for (const { script } of calls.list) if (script !== undefined) this.#sources.add(script.sha);

@@ -5,7 +5,6 @@ import type { Entry } from '../../../engines/entry.js';
 import type { MembershipPair } from '../../../engines/raft/membership.js';
 import { BatchBuilder } from '../../../kv/batch-builder.js';
 import { BatchCompressor } from '../../../kv/compressed-batch.js';
-import { ADMISSION_LEVEL, EVICTION_LEVEL, LEAD_LEVEL } from '../../../kv/feature-level.js';
 import type { Holder, PartitionAccount } from '../../accounts/account.js';
 import { GroupDisks } from '../../disks/group-disks.js';
 import type { ReadWaiter } from '../../router.js';
@@ -254,9 +253,7 @@ export class MemberParts<Extra extends object> {
       state: this.applied,
       isCurrent: () => this.catchUp.hasCaughtUp && !(this.catchUp.isOutdated && account.keyspace.evicts),
       ledLog: () => (this.#leadsAppliedLog() ? this.#hooks.core() : null),
-      level: () => this.groupLevel.current,
-      mayAppend: () =>
-        this.groupLevel.current >= EVICTION_LEVEL && !this.executor.holdsEffects && !this.transfers.isStalled,
+      mayAppend: () => !this.executor.holdsEffects && !this.transfers.isStalled,
       append: (batch) => this.time.stamp(batch, this.#propose),
       peers: this.#hooks.peers,
       send: (message) => options.send(message),
@@ -281,7 +278,6 @@ export class MemberParts<Extra extends object> {
     return new FloorGate({
       state: this.applied,
       required: requiredRevision,
-      level: () => this.groupLevel.current,
       isForcing: () =>
         this.applied.term !== this.#hooks.core()?.term && this.#hooks.logCheck.forcedTerm() > this.applied.term,
       nowMs: () => (agreedTime ?? ownTime(clock)).nowMs(),
@@ -320,8 +316,6 @@ export class MemberParts<Extra extends object> {
       refusesRenewals: () =>
         (this.#hooks.core()?.shortage?.() ?? null) !== null || this.disks?.fits('deleteBytes', 0) === false,
       tickGapMs: options.leaderWaitMs ?? PARKED_MS_MAX,
-      logsLag: () => this.groupLevel.current >= ADMISSION_LEVEL,
-      logsLead: () => this.groupLevel.current >= LEAD_LEVEL,
       lastIndex: () => this.#hooks.core()?.lastIndex ?? 0,
       peers: () => this.#member.memberships.latest.membership.voters,
       send: (message) => options.send(message),

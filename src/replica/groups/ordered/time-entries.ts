@@ -25,8 +25,6 @@ export interface TimeEntriesOptions
   /** True while keyspace events are published, whose age follows from the timestamp. */
   readonly hasListeners?: () => boolean;
   leads(): boolean;
-  /** True if batches may have a lead. */
-  logsLead(): boolean;
   /** Appends an entry at the leader, unless the engine refuses it now. */
   append(payload: Uint8Array): void;
   /** True for a leader that has applied all entries of its predecessors. */
@@ -143,14 +141,14 @@ export class TimeEntries {
   take(): Stamp {
     const timeMs = this.#time.take();
     const { lagMs } = this.#time;
-    return { timeMs, leadMs: this.#leadAt(timeMs), lag: lagMs >= 1 && this.#options.logsLag() ? lagCodeOf(lagMs) : 0 };
+    return { timeMs, leadMs: this.#leadAt(timeMs), lag: lagMs >= 1 ? lagCodeOf(lagMs) : 0 };
   }
 
   #leadAt(timeMs: number): number {
     const { agreed } = this.#options;
     const stepMs = agreed.stepMs();
     // An earlier leader may have followed the step already.
-    return stepMs > 0 && this.#options.logsLead() ? Math.max(0, Math.min(stepMs, agreed.nowMs() + stepMs - timeMs)) : 0;
+    return stepMs > 0 ? Math.max(0, Math.min(stepMs, agreed.nowMs() + stepMs - timeMs)) : 0;
   }
 
   onAppended(timeMs: number): void {

@@ -118,7 +118,6 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
       publisher: this.publisher,
       keepAlive: () => options.keepAlive?.(),
       leaderWaitMs: options.leaderWaitMs,
-      level: () => this.featureLevel,
       target: () => ({ leader: this.#raft.leader, term: this.#raft.term }),
       read: (waiter, token) => this.reads.read(waiter, token, false),
       ...shared,

@@ -10,14 +10,9 @@ import { OrderedWrites, type OrderedWritesOptions } from '../ordered/ordered-wri
 import { PARKED_MS_MAX } from '../common/parked.js';
 import { isUnordered, type WriteBatch } from '../common/pending.js';
 
-/** The feature level from which batches may have tags. */
-const TAGS_LEVEL = 2;
-
 export interface WritePathOptions extends OrderedWritesOptions {
   /** The source of ticket numbers and tags, seeded anew at each start of the process. */
   readonly prng: Prng;
-  /** The feature level at which the member writes. */
-  level(): number;
   /** The error for a batch that has waited for a leader in vain. */
   noLeader(): KvorumError;
   /** The leader and term that a proposal would go to now, as far as the engine knows. */
@@ -71,7 +66,7 @@ export class WritePath extends OrderedWrites {
 
   protected override tagOf(id: number): number | null {
     const { prng, self } = this.#options;
-    if (this.#options.target().leader === self || this.#options.level() < TAGS_LEVEL) return null;
+    if (this.#options.target().leader === self) return null;
     this.#tagOffset ??= prng.uint32() * 2 ** 20 + (prng.uint32() >>> 12);
     return this.#tagOffset + id;
   }

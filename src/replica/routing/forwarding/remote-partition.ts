@@ -9,7 +9,7 @@ import {
 import { systemClock } from '../../../base/clock.js';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
-import { callsMax } from '../../../kv/feature-level.js';
+import { callsMax, LOWEST_LEVEL } from '../../../kv/feature-level.js';
 import { BatchBuilder } from '../../../state-machine/index.js';
 import type { Command, ValueRef } from '../../../kv/types.js';
 import { FRAME_BODY_BYTES_MAX } from '../../../wire/protocol.js';
@@ -59,8 +59,6 @@ export interface RemotePartitionOptions {
   refusal?(): KvorumError | null;
   /** The same for writes alone. */
   writeRefusal?(): KvorumError | null;
-  /** The feature level of the cluster; 0 by default. */
-  level?(): number;
 }
 
 /** A partition as reached through the other replicas that hold it. */
@@ -181,11 +179,9 @@ export class RemotePartition implements Keyspace {
   #forwarded(command: Command): Command {
     const { calls } = command;
     if (calls === undefined || calls.list.length === 1) return command;
-    const level = this.#options.level?.() ?? 0;
-    // From level 1 on, every holder restores the source of a repeated script.
-    const sent = level >= 1 ? withoutSentSources(calls, new Set()) : calls;
+    const sent = withoutSentSources(calls, new Set());
     // The holder sets the level itself, but decodes more calls than level 0 allows only with a level that does.
-    return { ...command, calls: calls.list.length > callsMax(0) ? { ...sent, level } : sent };
+    return { ...command, calls: calls.list.length > callsMax(0) ? { ...sent, level: LOWEST_LEVEL } : sent };
   }
 
   /** Forwards the command in the batch builder. */
@@ -237,7 +233,7 @@ export class RemotePartition implements Keyspace {
       const detail = `A read that is forwarded to another replica has at most ${LIMITS.unmeteredArguments} arguments`;
       return waiter.onError(token, new KvorumError('request_too_large', detail));
     }
-    const asked = storableKeys(keys, this.limits);
+    const asked = storableKeys(keys);
     const { generation } = this;
     this.#forwardRead(
       { kind: 'read', consistency, options: asked === keys ? options : { ...options, keys: asked } },

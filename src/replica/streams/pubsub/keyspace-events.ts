@@ -23,8 +23,6 @@ export interface EventSettings {
   databaseOf(keyspace: string): number;
   /** Whether a member of this replica serves the partition. */
   holds(database: number, partition: number): boolean;
-  /** True for a key that Kvorum keeps for itself. */
-  isHidden(key: string): boolean;
   /** Called when local subscribers have missed events of the database. */
   onGap(database: number): void;
 }
@@ -93,7 +91,7 @@ export class KeyspaceEvents implements EventOutlet {
     if (settings === null) return;
     const { flags } = settings;
     for (const [{ name, type }, key] of events) {
-      if (!flags.includes(type) || settings.isHidden(key)) continue;
+      if (!flags.includes(type)) continue;
       if (flags.includes('K')) yield message(keyspacePrefix(database) + key, name);
       if (flags.includes('E')) yield message(keyeventPrefix(database) + name, key);
     }

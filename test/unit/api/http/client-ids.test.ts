@@ -1,11 +1,8 @@
 import t from 'tap';
 import { replicaId } from '../../../../src/base/brand.js';
-import { scopedClientId } from '../../../../src/state-machine/client-ids.js';
-import type { Command } from '../../../../src/kv/types.js';
 import type { PeerLinkStatus } from '../../../../src/transport/transport.js';
 import { createHttpApp } from '../../../fixtures/http-app.js';
 import { accessWith, basic, USERS } from '../../../fixtures/users.js';
-import { fresh, put, run } from '../../kv/support.js';
 
 t.test("one user's client_id is not another's", async (t) => {
   const app = await createHttpApp({ access: accessWith({ users: USERS }, { anonymous: 'write' }) });
@@ -30,18 +27,4 @@ t.test("one user's client_id is not another's", async (t) => {
   t.equal(await write(null, 'upgrading', 1), 'done');
   app.router.links = () => [{ peer: replicaId('n2'), connected: false, version: 6 } as PeerLinkStatus];
   t.equal(await write('writer', 'upgrading', 1), 'duplicate');
-});
-
-t.test('a retry of a write from before the upgrade is applied once', async (t) => {
-  const machine = fresh();
-  const of = (user: string | null, seq: number, value: string): Command => ({
-    operations: [put('a', value)],
-    session: { clientId: scopedClientId(user, 'café', () => 'unused'), seq },
-  });
-  run(machine, of(null, 5, 'x'));
-  t.matchStrict(run(machine, machine.asRetry(of('ann', 5, 'x'))), { duplicate: true, revision: 1 });
-  t.matchStrict(run(machine, machine.asRetry(of('bob', 5, 'y'))), { duplicate: false, error: null, revision: 2 });
-  t.matchStrict(run(machine, machine.asRetry(of('bob', 9, 'y'))), { duplicate: false, error: null, revision: 3 });
-  t.matchStrict(run(machine, machine.asRetry(of('ann', 6, 'x'))), { duplicate: false, error: null, revision: 4 });
-  t.matchStrict(run(machine, machine.asRetry(of('ann', 6, 'x'))), { duplicate: true, revision: 4 });
 });

@@ -246,14 +246,3 @@ t.test('no user gets rules while a replica would ignore them', async (t) => {
   for (const rules of [{ channels: [] }, { commands: ['-@all'] }])
     await t.rejects(users.add([{ ...userWith('app'), ...rules }], []), /needs feature level 9.* Down or older: n3/);
 });
-
-t.test('no user is denied a command while a replica would not enforce that', async (t) => {
-  const cluster = await VirtualCluster.start(t, { setup: (id) => (id === 'n3' ? { release: { level: 7 } } : {}) });
-  await cluster.sleep(3000);
-  const { users } = assertDefined(cluster.node('n1').router.system, 'a keyspace votes');
-  await users.add(USERS, []);
-  const refusal = { message: /needs feature level 8, and the cluster is at 7\. Down or older: n3/ };
-  await t.rejects(users.deny('writer', ['flushdb']), refusal);
-  await t.rejects(users.add([{ ...userWith('app', { role: 'write' }), denied: ['flushdb'] }], []), refusal);
-  await users.allow('writer', ['flushdb']);
-});

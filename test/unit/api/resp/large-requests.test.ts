@@ -111,18 +111,6 @@ t.test('a transaction has more than 10,000 commands, and heartbeats go on while 
   t.ok(reports >= 20, `${reports} reports`);
 });
 
-t.test('below feature level 3, writes keep the limits that older replicas rely on', async (t) => {
-  const { client } = await start(t, {}, { featureLevel: 2 });
-  t.matchStrict(await answer(client, wide(['DEL'], 50_000)), /^-ERR .* the limit is 40001 until every replica runs/);
-  t.equal(await answer(client, wide(['EXISTS'], 50_000)), ':0\r\n');
-  client.send(Buffer.concat([encodeRequest('MULTI'), ...Array.from({ length: 10_002 }, () => wide(['INCR'], 1))]));
-  await client.replies(10_003);
-  t.matchStrict(
-    await client.ask('EXEC'),
-    /^-EXECABORT .* at most 10000 commands until every replica runs this version/,
-  );
-});
-
 t.test('a limit that is met while queueing aborts EXEC, whose error names it', async (t) => {
   const limits = { bulkBytes: 1000, arguments: 100 };
   const { client } = await start(t, limits, { limits: { keyBytes: 8, valueBytes: 16 } });

@@ -44,7 +44,7 @@ t.test('only light calls take the fast path', async (t) => {
   ]);
 });
 
-t.test('a call near the size limits, or below feature level 3, is planned', async (t) => {
+t.test('a call near the size limits is planned', async (t) => {
   await checkOffers(t, { limits: { keyBytes: 4, valueBytes: 30 } }, [
     ['SADD four a', true, /^:1/],
     ['SADD fives a', false, /^-ERR .*key/i],
@@ -52,7 +52,6 @@ t.test('a call near the size limits, or below feature level 3, is planned', asyn
     [`SADD four ${'a'.repeat(30)}`, false, /^:1/],
     [`SADD four ${'a'.repeat(31)}`, false, /^-ERR .*value/i],
   ]);
-  await checkOffers(t, { featureLevel: 2 }, [['SADD set a', false, /^:1/]]);
 });
 
 t.test('a light call resets the idle time of its key', async (t) => {

@@ -102,7 +102,7 @@ export class Member {
       this.run(command);
       waiter.onPut(0, false, this.reader.revision);
     };
-    const restater = new Restater({ kv: this.kv, writes: { submit }, level: () => this.level, mayWrite: () => true });
+    const restater = new Restater({ kv: this.kv, writes: { submit }, mayWrite: () => true });
     while (restater.hasWork) restater.check();
   }
 

@@ -111,15 +111,12 @@ t.test('of a plain put and a concurrent renewal, the later deadline wins', async
   }
 });
 
-t.test('stragglers wait on disk for feature level 5, and are then restated in pages', async (t) => {
+t.test('stragglers that level 4 has left on disk are restated in pages', async (t) => {
   const group = renewedAndDeleted(
     Array.from({ length: 1100 }, (_, at) => `k${at}`),
     MERGE_LEVEL,
   );
   const [a] = group.members;
-  const { length } = group.batches;
-  restateAll(group);
-  t.equal(group.batches.length, length);
   group.settle();
   a.restart();
   a.level = FORMAT_LEVEL;

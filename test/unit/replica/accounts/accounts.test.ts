@@ -156,12 +156,6 @@ t.test('a CONFIG SET that is not stored yet spares keys at its replica, and evic
   t.strictSame(boundAfter(5, 'allkeys-lfu'), { maxBytes: 1000, policy: 'allkeys-lru' });
 });
 
-t.test('a partition that a replica of 0.5 may lead keeps its even share', async (t) => {
-  const partition = accountsOf([PAGES], false, 4).of('pages').open(0, 2, HOLDER);
-  partition.count({ ...EMPTY, bytes: 900 });
-  t.equal(partition.limitBytes(), 500);
-});
-
 t.test('the children of a split are not counted beside their parents', async (t) => {
   const account = accountsOf([PAGES]).of('pages');
   account.open(0, 2, HOLDER).count({ ...EMPTY, bytes: 900 });

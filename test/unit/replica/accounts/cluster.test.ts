@@ -1,10 +1,9 @@
 import t from 'tap';
 import { assertDefined } from '../../../../src/base/assert.js';
-import { RELEASE_0_5 } from '../../../../src/base/releases.js';
 import { useHashOf } from '../../../../src/kv/eviction/use-sketch.js';
 import type { ReadOptions } from '../../../../src/replica/router.js';
 import type { VirtualCluster } from '../../../fixtures/virtual-cluster.js';
-import { controlOf, found, holders, OF_0_5, put } from '../control/members/support.js';
+import { controlOf, found, holders, put } from '../control/members/support.js';
 
 const IDS = ['n1', 'n2', 'n3'];
 const KEY_BYTES = 100;
@@ -75,19 +74,6 @@ t.test('concurrent changes both hold, and end with their keyspace', async (t) =>
   await system.drop('pages');
   await system.create('pages', {});
   t.strictSame([replica.accounts.of('pages').options, replica.system?.member.reader.has('bound/pages')], [{}, false]);
-});
-
-t.test('beside a replica of 0.5, only the changes that it follows are taken', async (t) => {
-  const cluster = await found(t, {}, OF_0_5);
-  const { system } = controlOf(cluster, 'n1');
-  await cluster.until('the level of 0.5', () => controlOf(cluster, 'n1').replica.level.current === RELEASE_0_5.level);
-  await system.create('pages', CACHE);
-  await system.setMaxBytes('pages', 500);
-  t.strictSame(
-    controlOf(cluster, 'n1').records.map(({ config }) => config.maxBytes),
-    [500],
-  );
-  await t.rejects(system.setBound('pages', { eviction: 'noeviction' }), { message: /needs feature level 5.*n3/ });
 });
 
 t.test('a forwarded read is a use at the holder, unless it is marked', async (t) => {

@@ -24,7 +24,6 @@ function putOf(key: string, ttlMs?: number): Operation {
 class Leader {
   readonly accounts = accountsOf();
   readonly account = this.accounts.of('cache');
-  level = 5;
   index = 0 as LogIndex;
   readonly kv = fresh();
   readonly role = 'leader';
@@ -35,7 +34,6 @@ class Leader {
     state: this,
     isCurrent: () => true,
     ledLog: () => this,
-    level: () => this.level,
     mayAppend: () => true,
     append: (payload) => void this.#payloads.push(payload),
     peers: () => [],
@@ -152,57 +150,41 @@ t.test('a cache without an evictable key refuses writes, and holds none', async 
   }
 });
 
-t.test(
-  'without a fence, a victim stays if it is written, or created again without an expiry, before its eviction',
-  async (t) => {
-    const cases: readonly (readonly [readonly Operation[], number])[] = [
-      [[{ op: 'get', key: 'k' }], 0],
-      [[putOf('k', 1000)], 1],
-      [[{ op: 'delete', key: 'k' }, putOf('k')], 1],
-    ];
-    for (const [between, hits] of cases) {
-      const leader = new Leader('volatile-lru', 0.5);
-      leader.level = 4;
-      leader.append([putOf('k', 1000)]);
-      leader.append(between);
-      for (let entry = 0; entry < 3; entry++) leader.applyNext();
-      t.strictSame([leader.read(['k']), leader.kv.reader.evictedKeys], [hits, 1 - hits]);
-    }
-  },
-);
-
-t.test('a victim stays if it is created again with the same version before its eviction', async (t) => {
-  const leader = new Leader('allkeys-lru', 0.5);
-  leader.append([putOf('k')]);
-  leader.append([{ op: 'delete', key: 'k' }, putOf('k')]);
-  leader.applyNext();
-  leader.bound = null;
-  for (let entry = 0; entry < 2; entry++) leader.applyNext();
-  t.strictSame([leader.lastIndex, leader.read(['k'])], [3, 1]);
+t.test('an eviction of level 4 spares a victim that was written, or created again without an expiry', async (t) => {
+  const cases: readonly (readonly [readonly Operation[], number])[] = [
+    [[{ op: 'get', key: 'k' }], 0],
+    [[putOf('k', 1000)], 1],
+    [[{ op: 'delete', key: 'k' }, putOf('k')], 1],
+  ];
+  const list = [{ name: 'key.evict', args: ['volatile', 'k', '1'].map((word) => Buffer.from(word)) }];
+  for (const [between, hits] of cases) {
+    const leader = new Leader('volatile-lru', 100);
+    leader.commit({ operations: [putOf('k', 1000)] });
+    leader.commit({ operations: between });
+    leader.commit({ operations: [], calls: { list, keyBytes: 100, valueBytes: 100, level: 4, isEffects: true } });
+    t.strictSame([leader.read(['k']), leader.kv.reader.evictedKeys], [hits, 1 - hits]);
+  }
 });
 
 t.test('a round permits one eviction, of keys that were written before it', async (t) => {
-  for (const level of [4, 5]) {
-    const leader = new Leader('volatile-ttl', 10);
-    const rounds: ((isConfirmed: boolean) => void)[] = [];
-    leader.level = level;
-    leader.accounts.confirmBounds = (then) => void rounds.push(then);
-    const [before, after] = [keys('b', 20), keys('a', 20)];
-    for (const names of [before, after]) leader.write(names, 9000);
-    t.strictSame([leader.kv.reader.size, leader.evictor.holdsWrites], [40, true]);
-    rounds[0]?.(true);
-    leader.run(false);
-    leader.applyNext();
-    t.strictSame([leader.read(before), leader.read(after), rounds.length], [0, 20, 2]);
-    leader.write(keys('c', 50), 9000);
-    rounds[1]?.(false);
-    leader.run(false);
-    t.strictSame(
-      [leader.lastIndex - leader.index, leader.evictor.holdsWrites],
-      [0, false],
-      'a failed round frees the writes',
-    );
-  }
+  const leader = new Leader('volatile-ttl', 10);
+  const rounds: ((isConfirmed: boolean) => void)[] = [];
+  leader.accounts.confirmBounds = (then) => void rounds.push(then);
+  const [before, after] = [keys('b', 20), keys('a', 20)];
+  for (const names of [before, after]) leader.write(names, 9000);
+  t.strictSame([leader.kv.reader.size, leader.evictor.holdsWrites], [40, true]);
+  rounds[0]?.(true);
+  leader.run(false);
+  leader.applyNext();
+  t.strictSame([leader.read(before), leader.read(after), rounds.length], [0, 20, 2]);
+  leader.write(keys('c', 50), 9000);
+  rounds[1]?.(false);
+  leader.run(false);
+  t.strictSame(
+    [leader.lastIndex - leader.index, leader.evictor.holdsWrites],
+    [0, false],
+    'a failed round frees the writes',
+  );
 });
 
 t.test('writes wait while they outrun eviction, of which one entry is in flight', async (t) => {

@@ -42,7 +42,6 @@ t.test('a replica finds a script that only a peer has cached', async (t) => {
   const scripts = new LoadedScripts({
     store: keyspace,
     member,
-    level: { current: 1 },
     cache,
     awaitPropagation: () => Promise.resolve(),
     cachedAtPeers: (hashes, minRevision) => cachedAtPeers(forwarder, [PEER], hashes, minRevision),

@@ -5,7 +5,7 @@ import { PREALLOCATE_BYTES, SegmentWriter } from '../../../../src/storage/wal/se
 t.test('zeros are preallocated for small appends, and not for large ones', async (t) => {
   const path = '/log/segment';
   const file = new SimulatedFileSystem().openSync(path, 'create');
-  const head = { name: 'segment', path, file, formatVersion: 1, salt: 0, firstSeq: 1, endBytes: 0 };
+  const head = { name: 'segment', path, file, salt: 0, firstSeq: 1, endBytes: 0 };
   const writer = new SegmentWriter({
     ...head,
     targetBytes: 64 * PREALLOCATE_BYTES,

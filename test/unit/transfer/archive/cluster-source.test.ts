@@ -100,8 +100,8 @@ t.test('an archiver follows real replicas, and the cluster tells when it falls b
     [],
   );
   await source.report({ ...REPORT, restorableToMs: 1000, trouble: 'full\u001b[2J', isLast: true });
-  const { archives, warnings = [] } = await client.status();
-  t.hasStrict(archives?.[0], { target: '/srv/ä', restorable_to_ms: 1000, is_running: false });
+  const { archives, warnings } = await client.status();
+  t.hasStrict(archives[0], { target: '/srv/ä', restorable_to_ms: 1000, is_running: false });
   t.matchStrict(
     warnings.find(({ name }) => name === 'archive_behind')?.detail,
     /^\/srv\/ä restores the cluster only up to 1970-01-01T00:00:01.000Z\. The archiver's last error: full[ -~]+kvorum archive forget[ -~]+$/,

@@ -1,7 +1,7 @@
-/** One side of a MOVE below feature level 5, whose record and value are ordinary keys. Frozen. */
+/** One side of an unfinished MOVE from below feature level 5, whose record and value are ordinary keys. Frozen. */
 import { MOVE_KEYS_OF_05 } from '../../../../base/legacy-move-keys.js';
 import type { KeyMove, State } from '../../../../kv/move-record.js';
-import type { Command, CommandResult, Guard, KeyString, KvReader } from '../../../../kv/types.js';
+import type { Guard, KeyString, KvReader } from '../../../../kv/types.js';
 import type { Keyspace, Router } from '../../../../replica/router.js';
 import { absent, KeyMoveSide, type Call } from '../move-side.js';
 
@@ -10,8 +10,6 @@ function present(key: KeyString): Guard {
 }
 
 export class KeySide extends KeyMoveSide {
-  readonly isPrivate = false;
-
   constructor(router: Router, keyspace: Keyspace, move: KeyMove) {
     super(router, keyspace, move, MOVE_KEYS_OF_05);
   }
@@ -24,14 +22,6 @@ export class KeySide extends KeyMoveSide {
   swap(from: State | null, to: State | null, guards: readonly Guard[] = [], ...calls: Call[]): Promise<boolean> {
     const change: Call = to === null ? ['del', this.record] : ['set', this.record, this.encode(to)];
     return this.run([this.#guard(from), ...guards], [...calls, change]);
-  }
-
-  store(command: Command): Promise<CommandResult> {
-    return this.submit({ ...command, guards: [absent(this.move.key), this.#guard('open')] });
-  }
-
-  take(isUnchanged: Guard): Promise<boolean> {
-    return this.swap('open', 'taken', [isUnchanged], ['rename', this.move.key, this.value]);
   }
 
   discard(state: State): Promise<boolean> {

@@ -108,7 +108,7 @@ export class Announcer implements MixedClient {
     subscriber.onMessage = (_channel, text) => {
       const [id = '', before = ''] = text.split(' ');
       if (heard.has(id)) throw new Violation('script-message-once', `${subscriber.at.id} delivers ${id} twice`);
-      if (succeeded.has(id) && !id.startsWith('old'))
+      if (succeeded.has(id))
         throw new Violation('script-message-order', `${subscriber.at.id} delivers ${id} after its successor`);
       heard.add(id);
       succeeded.add(before);

@@ -9,7 +9,6 @@ import { putOf, TAGS, type ClientParts, type MixedClient } from './client.js';
 import { reconnecting, type RedisConnection } from './redis.js';
 import type { KeyspaceStatus } from '../../../../replica/group-admin.js';
 import type { Reply } from '../../../../commands/types.js';
-import { ALTERATIONS_LEVEL } from '../../../../kv/feature-level.js';
 import type { KeyspaceAccount } from '../../../../replica/accounts/account.js';
 import { isError } from '../../../../commands/replies.js';
 import type { WriteWaiter } from '../../../../replica/router.js';
@@ -90,8 +89,7 @@ export class CacheClient implements MixedClient {
   async finish(): Promise<void> {
     const { cluster, connection } = this.#parts;
     const isAlterable = cluster.replicas.every(
-      ({ served }) =>
-        served === null || (served.level.current >= ALTERATIONS_LEVEL && served.keyspace(CACHE_KEYSPACE) !== undefined),
+      ({ served }) => served === null || served.keyspace(CACHE_KEYSPACE) !== undefined,
     );
     if (isAlterable) await this.#checkAlterations();
     await this.#untilAll('cache-bounded', 'the cache exceeds its bound', (at) => this.#isWithinBound(at));
@@ -235,8 +233,7 @@ export class CacheClient implements MixedClient {
     const copies = [...this.#parts.cluster.replicas, at].flatMap(copiesAt);
     const sizes = new Map(copies.map(({ bound, partition }) => [partition, bound?.storedBytes ?? 0]));
     const bytes = [...sizes.values()].reduce((sum, each) => sum + each, 0);
-    const isReported = (at.served?.level.current ?? 0) >= ALTERATIONS_LEVEL;
-    return bytes <= maxBytes && (!isReported || accountAt(at)?.status?.storedBytes === bytes);
+    return bytes <= maxBytes && accountAt(at)?.status?.storedBytes === bytes;
   }
 }
 

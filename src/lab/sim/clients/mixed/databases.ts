@@ -1,8 +1,6 @@
 import { pauseMoves } from '../../../../api/resp/across/move-pause.js';
 import { KvorumError } from '../../../../base/errors/error.js';
-import { isMoveKeyOf05 } from '../../../../base/legacy-move-keys.js';
 import { isError } from '../../../../commands/replies.js';
-import { PRIVATE_RECORDS_LEVEL } from '../../../../kv/feature-level.js';
 import { DatabaseCheck, type KeyMove } from '../../checks/mixed/databases.js';
 import { chance, pick } from '../../plan/random.js';
 import { partsOf } from '../collection-calls.js';
@@ -135,7 +133,7 @@ export class DatabasesClient implements MixedClient {
 
   #pause({ served }: RedisConnection, database: number): void {
     const keyspace = served?.router.databases[database];
-    if (!served || keyspace === undefined || served.level.current < PRIVATE_RECORDS_LEVEL) return;
+    if (!served || keyspace === undefined) return;
     const at = this.#parts.cluster.replicas.find((each) => each.served === served);
     at?.request(() => void pauseMoves(served.router, keyspace, PAUSE.ms).catch(() => undefined));
   }
@@ -175,7 +173,7 @@ export class DatabasesClient implements MixedClient {
       await this.#connected([database], async (all) => {
         for (const redis of all) listings.set(database, await this.#list(redis, database));
       });
-      if (this.#hasRecords() || listings.get(database)?.some(isMoveKeyOf05) === true) throw new KvorumError('busy');
+      if (this.#hasRecords()) throw new KvorumError('busy');
     }
     for (const move of check.moves.values()) {
       const [isInSource, isInDestination] = [move.from, move.to].map((each) => listings.get(each)?.includes(move.key));

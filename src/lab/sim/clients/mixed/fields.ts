@@ -43,7 +43,6 @@ export class FieldsClient implements MixedClient {
 
   async round(): Promise<void> {
     const { cluster, connection, prng } = this.#parts;
-    if (cluster.mayBeOldAt(cluster.nowMs)) return;
     if (this.#lives.length === 0 || chance(prng, 0.1)) {
       const key = `${pick(prng, TAGS)}${connection.name}.${++this.#names}`;
       const lasts = chance(prng, 0.7);

@@ -1,4 +1,3 @@
-import { admitCall } from '../../../../api/call-checks.js';
 import { whenKeyspaceIsSettled } from '../../../../api/unknown-keyspace.js';
 import type { ReplicaId, Revision } from '../../../../base/brand.js';
 import type { Dot } from '../../../../base/dot.js';
@@ -7,9 +6,6 @@ import { LIMITS } from '../../../../base/limits.js';
 import { historyText } from '../../../../base/session-format.js';
 import type { LockRange } from '../../../../client/lock-context.js';
 import { keysOfCall, keysOfCommand } from '../../../../commands/command-keys.js';
-import type { CallSpec } from '../../../../commands/definition.js';
-import { isError } from '../../../../commands/replies.js';
-import { CALLS } from '../../../../commands/table.js';
 import { holdersOf } from '../../../../replica/routing/keyspace-admin.js';
 import type { Change } from '../../../../state-machine/index.js';
 import { collectionLength } from '../../../../kv/collections/header.js';
@@ -30,9 +26,6 @@ import { withDeadlines } from '../../../../replica/groups/leaderless/deadlines.j
 
 /** Interval of watch progress messages; shorter than in production because runs are short. */
 const PROGRESS_MS = 500;
-
-/** The error replies to a command above the feature level of its entry. */
-export const LACKS_COMMAND = /needs feature level|unknown (Redis )?command/i;
 
 /** The consistency level names that every engine accepts. */
 const LEVEL_NAMES: Readonly<Record<ReadLevel, string>> = { local: 'one', strong: 'quorum' };
@@ -78,8 +71,6 @@ export class ApiFrontend {
     const { history } = this;
     if (keyspace === undefined || history === null) return fail(new KvorumError('unknown_keyspace'));
     const { router } = this.#options.served;
-    const [refusal] = levelsIn(request).flatMap((needs) => admitCall(router, needs) ?? []);
-    if (refusal !== undefined) return fail(new KvorumError(refusal.code, refusal.detail));
     try {
       if (request.type === 'write') checkLeaseHistories(request.histories, keyspace);
     } catch (error) {
@@ -133,17 +124,6 @@ export class ApiFrontend {
   }
 }
 
-function callsIn(request: MixedRequest): readonly CallRequest[] {
-  if (request.type === 'query') return [request.call];
-  return request.type === 'write' ? (request.command.calls?.list ?? []) : [];
-}
-
-/** The feature levels that a request needs. */
-function levelsIn(request: MixedRequest): readonly Pick<CallSpec, 'level' | 'name'>[] {
-  const calls = callsIn(request).map(({ name }) => ({ name, level: CALLS.get(name)?.level ?? 0 }));
-  return request.type === 'write' ? [...calls, { name: 'write', level: request.command.level ?? 0 }] : calls;
-}
-
 function sinkOf(send: (message: WatchMessage) => void): WatchSink {
   const watched = (changes: readonly Change[]): readonly WatchedChange[] =>
     changes.map(({ hasExpired, item, key }) => ({
@@ -179,10 +159,7 @@ function write({ done, fail, keyspace, options, session }: Call, command: Comman
   const [key = ''] = keysOfCommand(command);
   const onResult = (_token: number, result: CommandResult): void => {
     session.observeWrite(keyspace, key, result);
-    // The clients' scripts call their newest command first, so a script that lacks it has had no effect.
-    const [first = null] = result.replies ?? [];
-    if (isError(first) && LACKS_COMMAND.test(first.error)) fail(new KvorumError('unsupported_operation', first.error));
-    else if (result.error === null) done({ items: new Map(), result });
+    if (result.error === null) done({ items: new Map(), result });
     else fail(new KvorumError(result.error));
   };
   const onPut = (token: number, created: boolean, revision: Revision, dot?: Dot): void => {

@@ -81,7 +81,7 @@ export class SimulatedTarget implements TargetCluster, TargetKeyspace {
     const [{ cluster }, at] = [this.#parts, this.#at];
     const enter = (reply: (answer: Ran | KvorumError) => void): boolean => {
       const { served } = at;
-      if (served?.takesClients !== true || served.level.current < PRIVATE_RECORDS_LEVEL) return false;
+      if (served?.takesClients !== true) return false;
       return at.request(() => {
         const keyspace = served.keyspace(this.name);
         if (keyspace === undefined) return reply(new KvorumError('busy'));

@@ -8,7 +8,6 @@ import type { Served } from '../../world/served.js';
 import { Violation, type SimProcess } from '../../world/types.js';
 import { partsOf, type Words } from '../collection-calls.js';
 import type { ClientParts } from './client.js';
-import { LACKS_COMMAND } from './front.js';
 import { pipe, SimSocket } from './redis-socket.js';
 import type { Keyspace } from '../../../../replica/router.js';
 
@@ -127,7 +126,6 @@ export class RedisConnection {
       cluster.statistics.clients[outcome]++;
       if (!isError(reply) || outcome === 'unknown' || REFUSAL.test(reply.error)) continue;
       if (isRefusedBatch(commands[at] ?? [], reply)) continue;
-      if (LACKS_COMMAND.test(reply.error) && cluster.mayBeOldAt(calledMs)) continue;
       const needsMerge = commands[at]?.[0] === 'incrby' && reply.error.startsWith('ERR unsupported_by_engine ');
       if (needsMerge && cluster.mayAwaitMergeAt(calledMs)) continue;
       if (cluster.isLastingDamage(reply.error)) continue;

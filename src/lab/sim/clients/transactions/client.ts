@@ -11,7 +11,6 @@ import { certaintyAfter, certaintyOf, placeOf, worthRetrying, type Place } from 
 import { ask, type AskingContext } from '../asking.js';
 import type { ClientStats } from '../client.js';
 import type { History } from '../history.js';
-import { COLLECTIONS_LEVEL } from '../../../../commands/table.js';
 import { collectionsOf } from './collections.js';
 import {
   batchOf,
@@ -52,11 +51,6 @@ type Kind =
   | 'reading-script'
   | 'pipeline'
   | 'collections';
-
-/** True once a replica writes at the feature level of collections. Below it, the Redis protocol server refuses them. */
-function hasCollections({ member, semisync }: SimProcess): boolean {
-  return ((member ?? semisync)?.featureLevel ?? 0) >= COLLECTIONS_LEVEL;
-}
 
 /** The keys with one hash tag, which may share a transaction. */
 export function keysWithTag({ keys }: TransactingClients, tag: number): string[] {
@@ -124,7 +118,7 @@ export class TransactingClient {
       ['script', 3],
       ['reading-script', 1],
       ['pipeline', 1],
-      ['collections', plan.collections === true && this.#options.replicas().every(hasCollections) ? 2 : 0],
+      ['collections', plan.collections === true ? 2 : 0],
     ]);
     const to = pick(prng, this.#options.replicas());
     if (kind === 'multi') this.#run(asking.mark, multiOf(prng, asking, null), to);

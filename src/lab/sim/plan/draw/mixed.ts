@@ -48,8 +48,7 @@ export function withMixedWorkload(plan: Plan, seed: number, options: DrawOptions
   const script = new Script(faults, drawNemeses(prng.fork('nemeses'), weights, faults, BURST_SCHEDULE));
   drawOperator(prng.fork('operator'), script, keyspace, regions > 0);
   const upgrades = drawUpgrades(createPrng(seed).fork('upgrades'), script, replicas);
-  // Surviving a tie between two clocks takes feature level 3.
-  const { clocksAheadMs, timeFromMs } = drawClocks(prng.fork('clocks'), script, replicas, !upgrades.releases);
+  const { clocksAheadMs, timeFromMs } = drawClocks(prng.fork('clocks'), script, replicas);
   const step = prng.fork('step');
   // Step only synchronised clocks, because a step on top of their skew would make them count as wrong.
   const areInStep = clocksAheadMs.every((aheadMs) => aheadMs === 0 || Math.abs(aheadMs) > RIGHT_MS);
@@ -149,11 +148,10 @@ function drawClocks(
   prng: Prng,
   script: Script,
   replicas: number,
-  mayBeWrong: boolean,
 ): Pick<MixedPlan, 'clocksAheadMs'> & { readonly timeFromMs: number } {
   const skewMs = pick(prng, [0, 0, 200, 1500]);
   const clocksAheadMs = Array.from({ length: replicas }, () => prng.between(0, skewMs));
-  if (!mayBeWrong || !script.faults.includes('clock')) return { clocksAheadMs, timeFromMs: 0 };
+  if (!script.faults.includes('clock')) return { clocksAheadMs, timeFromMs: 0 };
   const wrong = prng.between(0, replicas - 1);
   if (chance(prng, 0.55)) {
     if (chance(prng, 0.6)) clocksAheadMs[wrong] = pick(prng, WRONG_CLOCKS_MS);

@@ -142,7 +142,7 @@ export class Moments implements Observer {
   /** True for a voter with a sound disk, in a cluster that has had a write. */
   #canSurvive(process: SimProcess): boolean {
     const { member, served } = process;
-    if (served === null || !this.highest.has(MIXED_KEYSPACE)) return false;
+    if (served?.level.isRecorded !== true || !this.highest.has(MIXED_KEYSPACE)) return false;
     return member?.membershipStatus === 'voter' && this.#isSound(process);
   }
 

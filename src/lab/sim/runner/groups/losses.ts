@@ -1,7 +1,6 @@
 import type { GroupId } from '../../../../base/brand.js';
 import type { Prng } from '../../../../base/prng.js';
 import type { Topology } from '../../../../config/topology.js';
-import { REPAIR_LEVEL } from '../../../../kv/feature-level.js';
 import { isRetired, readReplacements, REPLACEMENTS_MAX } from '../../../../replica/control/repair/incarnations.js';
 import { SYSTEM_GROUP } from '../../../../replica/control/metadata/records.js';
 import { isLeaderless } from '../../../../replica/groups/any-member.js';
@@ -58,7 +57,7 @@ export class DiskLosses implements Losses {
   #outage: Outage | null = null;
   /** The replicas whose absent disk has an only copy, with its directory. Such a disk always returns. */
   readonly #unmounted = new Map<SimProcess, string | null>();
-  /** The replicas that have reached the feature level of repair, even if they are down now. */
+  /** The replicas that have recorded a feature level, and so repair, even if they are down now. */
   readonly #atRepairLevel = new Set<SimProcess>();
   #hasRepairLevel = false;
 
@@ -92,8 +91,7 @@ export class DiskLosses implements Losses {
         if (isVote) triggers.fire('voted', process);
       },
       onTurn: (process) => {
-        if (!this.#hasRepairLevel && (process.served?.level.current ?? 0) >= REPAIR_LEVEL)
-          this.#atRepairLevel.add(process);
+        if (!this.#hasRepairLevel && process.served?.level.isRecorded === true) this.#atRepairLevel.add(process);
         if (this.#outage !== null) checkOutage(this.#outage, process, this.#options.stage.world.topology);
       },
     };
@@ -133,7 +131,7 @@ export class DiskLosses implements Losses {
     if (group === null && victims.some((each) => (this.#replacements.get(each) ?? 0) >= REPLACEMENTS_MAX - 1))
       return false;
     // An empty directory learns the feature level from its peers, and repairs nothing before that.
-    const lacksLevel = ({ served }: SimProcess): boolean => served !== null && served.level.current < REPAIR_LEVEL;
+    const lacksLevel = ({ served }: SimProcess): boolean => served?.level.isRecorded === false;
     if (group !== null && victims.some(lacksLevel)) return false;
     if (victims.some((each) => this.#unmounted.has(each))) return false;
     const isApart = (other: GroupId | null): boolean =>
@@ -267,7 +265,7 @@ function reportsWhole(process: SimProcess): boolean {
   return (
     waitsBecause === null &&
     awaitedPeers.length === 0 &&
-    served.level.current >= REPAIR_LEVEL &&
+    served.level.isRecorded &&
     damaged.length === 0 &&
     rebuilding.length === 0 &&
     !process.repair.rebuildsAll &&

@@ -4,14 +4,12 @@ import type { Logger } from '../../../../base/logger.js';
 import { withReadsInForce } from '../../../../config/stored-reads.js';
 import type { KeyspaceConfig, Topology } from '../../../../config/topology.js';
 import { UNKNOWN_MEMBERSHIP, type Membership } from '../../../../engines/raft/membership.js';
-import { DECLARATIONS_LEVEL } from '../../../../kv/feature-level.js';
 import type { Storage } from '../../../../storage/storage.js';
 import type { Transport } from '../../../../transport/transport.js';
 import { coreOf, isLeaderless, type AnyMember } from '../../../groups/any-member.js';
 import { groupsOfTopology, type MemberStart } from '../../../groups/groups.js';
 import type { RaftMember } from '../../../groups/raft/member.js';
 import type { ClusterAdmission } from '../../admission/admission.js';
-import type { ClusterLevel } from '../../metadata/cluster-level.js';
 import { intentsGuard, leaversOf, readIntents, type Intents } from '../../members/intents.js';
 import type { Reconciler } from '../../members/reconciler.js';
 import { foundingMembership } from '../../members/situation.js';
@@ -43,7 +41,6 @@ export interface DeclaredGroupsOptions {
   readonly members: Map<GroupId, AnyMember>;
   readonly storage: Pick<Storage, 'folder' | 'formation' | 'log'>;
   readonly admission: Pick<ClusterAdmission, 'membership' | 'open'>;
-  readonly level: Pick<ClusterLevel, 'current' | 'raiseTo'>;
   readonly transport: Pick<Transport, 'isUp'>;
   readonly logger: Logger;
   create(group: GroupId, config: KeyspaceConfig, start: MemberStart): AnyMember;
@@ -70,7 +67,6 @@ export interface DeclaredGroupsOptions {
  *
  * - **waiting**: its initial membership is unknown, so its member gets no message. A durable declaration ends that.
  * - **behind**: it began with the founders of a cluster that has grown since. Its first write waits for the newer voters.
- * - **stranded**: it began with the founders, of which at least half are gone, and has never seen a term. It delays no removal.
  *
  * A keyspace that only other files list is **adopted**, because this replica counts in its quorums. Once it is deleted from all
  * files it is *retired*, and **closed** here. Its data stays, and it may be declared again.
@@ -89,8 +85,6 @@ export class DeclaredGroups {
   readonly #waiting = new Map<GroupId, KeyspaceConfig>();
   /** A group stays in this set after it has grown, so that it never decides the cluster's membership (`isLate`). */
   readonly #behind = new Set<GroupId>();
-  /** Only below DECLARATIONS_LEVEL. From that level on, such a group waits instead. */
-  readonly #stranded = new Set<GroupId>();
   /** The keyspaces that were closed in this run. Only a start reads their logs again. */
   readonly #closed = new Set<string>();
   /** The record as the system group has applied it. */
@@ -144,13 +138,8 @@ export class DeclaredGroups {
 
   /** Whether a group without a declaration runs with the cluster's founders. */
   #beginsWithFounders(group: GroupId, config: KeyspaceConfig): boolean {
-    const { admission, level, storage, system } = this.#options;
-    if (!hasLeader(config) || storage.folder === null || !admission.open || this.#isStored(group)) return true;
-    if (level.current >= DECLARATIONS_LEVEL) return false;
-    // Older releases begin with the founders, which is of use only while these can elect a leader.
-    const { voters } = admission.membership;
-    const gone = voters.filter((id) => system.memberships.committed.membership.removed.includes(id));
-    return gone.length === 0 || 2 * gone.length < voters.length;
+    const { admission, storage } = this.#options;
+    return !hasLeader(config) || storage.folder === null || !admission.open || this.#isStored(group);
   }
 
   /** Whether the member had voted or received anything before this start. */
@@ -185,7 +174,7 @@ export class DeclaredGroups {
   /** Whether the group exists only in this replica's topology, so that no membership change waits for it. */
   isUnrecorded(group: GroupId): boolean {
     const config = this.#waiting.get(group);
-    if (config === undefined) return this.#stranded.has(group);
+    if (config === undefined) return false;
     const declaration = declarationOf(this.#applied, config.name);
     return declaration === undefined || !fits(declaration, config);
   }
@@ -199,17 +188,15 @@ export class DeclaredGroups {
   waitsBecause(group: GroupId): string | null {
     const config = this.#waiting.get(group);
     if (config === undefined) return null;
-    const { level, self, system } = this.#options;
+    const { self, system } = this.#options;
     const recorded = declarationOf(this.#applied, config.name)?.config;
     if (recorded && this.isUnrecorded(group)) {
       const { engine, hashSeed = 0, name, partitions } = recorded;
       return `The cluster has keyspace ${name} with engine ${engine}, partitions ${partitions} and hashSeed ${hashSeed}: correct the topology of ${self}`;
     }
-    const begins = `Keyspace ${config.name} is new, and begins once`;
-    if (level.current < DECLARATIONS_LEVEL) return `${begins} all replicas are upgraded`;
     const { voters } = system.memberships.committed.membership;
     const silent = voters.filter((id) => id !== self && !this.#applied.reported.includes(id));
-    return `${begins} a majority has recorded it${silent.length > 0 ? `, and ${silent.join(', ')} have run or are removed` : ''}`;
+    return `Keyspace ${config.name} is new, and begins once a majority has recorded it${silent.length > 0 ? `, and ${silent.join(', ')} have run or are removed` : ''}`;
   }
 
   /** Refuses the first write to a group whose only voters are the founders of a cluster that has grown. */
@@ -263,13 +250,11 @@ export class DeclaredGroups {
 
   /** Runs between turns while this replica keeps up with the system group. Returns whether it has closed a keyspace. */
   check(reconciler: Pick<Reconciler, 'cluster' | 'intents'>): boolean {
-    const { level, storage } = this.#options;
-    // A joining replica would otherwise learn the level only through a group that may not exist.
-    if (this.#applied.revision !== null) level.raiseTo(DECLARATIONS_LEVEL);
-    if (storage.folder === null) return false;
-    if (this.#reportedAt === null) this.#abandonUnused(reconciler.intents);
-    if (level.current < DECLARATIONS_LEVEL) return false;
-    if (this.#reportedAt === null) this.#holdBlankMembers();
+    if (this.#options.storage.folder === null) return false;
+    if (this.#reportedAt === null) {
+      this.#abandonUnused(reconciler.intents);
+      this.#holdBlankMembers();
+    }
     this.#formRecorded();
     this.#steps.run('declarations', () => this.#persist() ?? this.#report(reconciler));
     return this.#closeRetired();
@@ -277,28 +262,22 @@ export class DeclaredGroups {
 
   /**
    * Handles the undeclared groups that began with the founders, but have seen no term, once founders are gone. Such a member
-   * has promised nothing, so at DECLARATIONS_LEVEL it waits for a declaration, as it would after a restart. Below that level it
-   * keeps running, because peers that use the group may need its vote.
+   * has promised nothing, so it waits for a declaration, as it would after a restart.
    */
   #abandonUnused(intents: Intents): void {
-    const { admission, level, members, system } = this.#options;
+    const { admission, members, system } = this.#options;
     const { removed } = system.memberships.committed.membership;
     const lost = leaversOf(intents).flatMap(({ givesUpAfterMs, id }) => (givesUpAfterMs === undefined ? [] : id));
-    const { voters } = admission.membership;
-    const gone = voters.filter((id) => removed.includes(id) || lost.includes(id)).length;
-    this.#stranded.clear();
-    if (gone === 0) return;
+    if (!admission.membership.voters.some((id) => removed.includes(id) || lost.includes(id))) return;
     for (const config of this.#listed) {
       if (declarationOf(this.#applied, config.name) !== undefined) continue;
       for (const group of groupsOf(config)) {
         const member = members.get(group);
         if (member === undefined || isLeaderless(member) || coreOf(member)?.term !== 0) continue;
         if (this.#waiting.has(group) || this.#isStored(group) || this.#options.isRebuilding(group)) continue;
-        if (level.current >= DECLARATIONS_LEVEL) {
-          member.form(UNKNOWN_MEMBERSHIP);
-          this.#waiting.set(group, config);
-          this.#options.onChanged();
-        } else if (2 * gone >= voters.length) this.#stranded.add(group);
+        member.form(UNKNOWN_MEMBERSHIP);
+        this.#waiting.set(group, config);
+        this.#options.onChanged();
       }
     }
   }

@@ -1,5 +1,10 @@
-/** The context of the collection commands: engines, feature levels, rights, settings and introspection. */
+/** The context of the collection commands: engines, rights, settings and introspection. */
 import t from 'tap';
+import type { Client } from '../../../../../src/api/resp/client.js';
+import { availabilityOf } from '../../../../../src/api/resp/commands/availability.js';
+import type { Request } from '../../../../../src/api/resp/request.js';
+import { LOWEST_LEVEL } from '../../../../../src/kv/feature-level.js';
+import { SUPPORTED_LEVEL } from '../../../../../src/state-machine/supported-level.js';
 import { writes } from '../../../../../src/api/resp/metadata.js';
 import { callNamed, CALLS, COLLECTIONS_LEVEL } from '../../../../../src/commands/table.js';
 import { openRespSession } from '../../../../fixtures/resp-session.js';
@@ -21,41 +26,21 @@ t.test('a leaderless keyspace refuses every command of collections, and names a 
   for (const words of EVERY_CALL) t.matchStrict(await client.ask(...words), refusal, words.join(' '));
 });
 
-t.test('below feature level 3 no field gets an expiry', async (t) => {
-  const { expect } = await openRespSession(t, { featureLevel: 2 });
-  const refusal = /^-ERR H[A-Z]+ needs feature level 3, and the cluster is at level 2: /;
-  await expect([
-    ['HSET h f v', ':1\r\n'],
-    ['HEXPIRE h 10 FIELDS 1 f', refusal],
-    ['HSETEX h EX 10 FIELDS 1 f v', refusal],
-    [`EVAL ${CALL} 0 HGETEX h EX 10 FIELDS 1 f`, refusal],
-    ['OBJECT ENCODING h', '$8\r\nlistpack\r\n'],
-  ]);
+t.test('a command above the feature level is refused', async (t) => {
+  const spec = { ...callNamed('lpush'), level: SUPPORTED_LEVEL };
+  const { router } = await openRespSession(t, { featureLevel: LOWEST_LEVEL });
+  const client = { server: { router }, keyspace: router.defaultKeyspace } as unknown as Client;
+  const refusal = availabilityOf(spec).unavailable?.(client, {} as Request);
+  t.matchStrict(refusal?.message, /^ERR LPUSH needs feature level 9, and the cluster is at level 8: /);
 });
 
-t.test('below feature level 2 the commands are refused alone, in MULTI and in scripts', async (t) => {
-  const { client, expect } = await openRespSession(t, { featureLevel: 1 });
-  const refusal = /^-ERR [A-Z]+ needs feature level 2, and the cluster is at level 1: /;
-  for (const words of EVERY_CALL) t.matchStrict(await client.ask(...words), refusal, words.join(' '));
-  await expect([
-    [`EVAL ${CALL} 0 LPUSH k x`, refusal],
-    ['MULTI', OK],
-    ['SET k v', '+QUEUED\r\n'],
-    ['LPUSH l x', refusal],
-    ['EXEC', ABORTED],
-    ['DBSIZE', ':0\r\n'],
-  ]);
-});
-
-t.test('a script returns doubles and sets from feature level 2, when every replica decodes them', async (t) => {
-  for (const [featureLevel, reply] of [
-    [1, '*2\r\n$3\r\n1.5\r\n*1\r\n$1\r\nm\r\n'],
-    [2, '*2\r\n,1.5\r\n~1\r\n$1\r\nm\r\n'],
-  ] as const) {
-    const { client } = await openRespSession(t, { featureLevel });
-    await client.ask('HELLO', '3');
-    t.equal(await client.ask('EVAL', 'return {{double = 1.5}, {set = {m = true}}}', '0'), reply);
-  }
+t.test('a script returns doubles and sets', async (t) => {
+  const { client } = await openRespSession(t);
+  await client.ask('HELLO', '3');
+  t.equal(
+    await client.ask('EVAL', 'return {{double = 1.5}, {set = {m = true}}}', '0'),
+    '*2\r\n,1.5\r\n~1\r\n$1\r\nm\r\n',
+  );
 });
 
 t.test('subcommands that are not offered are refused by name', async (t) => {

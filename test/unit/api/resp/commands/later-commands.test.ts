@@ -27,59 +27,26 @@ t.test('SET … IFNE and DELEX are the conditional writes of Redis', async (t) =
   ]);
 });
 
-t.test('below feature level 3 the options get the replies of 0.3, and INFO reports its version', async (t) => {
-  const { expect } = await openRespSession(t, { featureLevel: 2 });
-  await expect([
-    ['SET k a', OK],
-    ['SET k b IFEQ a', '-ERR syntax error\r\n'],
-    ['DELIFEQ k a', /^-ERR DELIFEQ needs feature level 3/],
-    ['MSETEX 1 k b', /^-ERR MSETEX needs feature level 3/],
-    ['GEOADD g 1 1 m', /^-ERR GEOADD needs feature level 3/],
-    ['GEOPOS g m', /^-ERR GEOPOS needs feature level 3/],
-    ['MULTI', OK],
-    ['SET k b IFEQ a', '+QUEUED\r\n'],
-    ['XREAD STREAMS s +', '+QUEUED\r\n'],
-    ['EXEC', /^\*2\r\n-ERR syntax error\r\n-ERR Invalid stream ID/],
-    ['MULTI', OK],
-    ['SET k b', '+QUEUED\r\n'],
-    ['ZRANK z m WITHSCORE', "-ERR wrong number of arguments for 'zrank' command\r\n"],
-    ['EXEC', /^-EXECABORT /],
-    ['EVAL return(redis.pcall("ZRANK","z","m","WITHSCORE")) 0', /^-ERR Wrong number of args calling /],
-    ['GET k', '$1\r\na\r\n'],
-    ['INFO server', /redis_version:7\.0\.15\r\n/],
-  ]);
-});
-
-t.test('SET with a comparison waits until the feature level of a starting replica has settled', async (t) => {
-  const { client, expect, router } = await openRespSession(t, { featureLevel: 0 });
-  const level = { current: 0, waitsFor: [], settling: null as Promise<void> | null };
+t.test('ZADD waits until the feature level of a starting replica has settled, and SET does not', async (t) => {
+  const { client, expect, router } = await openRespSession(t, { featureLevel: 8 });
+  const level = { current: 8, waitsFor: [], settling: null as Promise<void> | null };
   let settle = (): void => undefined;
   level.settling = new Promise((resolve) => (settle = resolve));
   Object.assign(router, { featureLevel: level });
-  await expect([['SET k a NX EX 100', OK]]);
+  await expect([
+    ['SET k a NX EX 100', OK],
+    ['SET k b IFEQ a', OK],
+  ]);
   const waited = new Promise<void>((resolve) => {
     const { settling } = level;
-    Object.defineProperty(level, 'settling', { get: () => (resolve(), level.current === 0 ? settling : null) });
+    Object.defineProperty(level, 'settling', { get: () => (resolve(), level.current === 8 ? settling : null) });
   });
-  const reply = client.ask('SET', 'k', 'b', 'IFEQ', 'a');
+  const reply = client.ask('ZADD', 'z', 'GT', '1', 'm');
   await waited;
-  level.current = router.defaultKeyspace.featureLevel = 3;
+  t.equal(router.defaultKeyspace.store.size, 1);
+  level.current = router.defaultKeyspace.featureLevel = 9;
   settle();
-  t.equal(await reply, OK);
-});
-
-t.test('WITHSCORE is not refused before the feature level of a starting replica has settled', async (t) => {
-  const { client, router } = await openRespSession(t, { featureLevel: 2 });
-  const level = {
-    current: 2,
-    waitsFor: [],
-    get settling(): Promise<void> | null {
-      if (this.current === 3) return null;
-      return Promise.resolve().then(() => void (this.current = router.defaultKeyspace.featureLevel = 3));
-    },
-  };
-  Object.assign(router, { featureLevel: level });
-  t.equal(await client.ask('ZRANK', 'z', 'm', 'WITHSCORE'), '*-1\r\n');
+  t.equal(await reply, ':1\r\n');
 });
 
 t.test('INFO counts expired fields, and the hashes that have expiring ones', async (t) => {

@@ -1,8 +1,8 @@
 import t, { type Test } from 'tap';
+import { KeySide } from '../../../../../src/api/resp/across/legacy/key-side.js';
 import { Sweeper } from '../../../../../src/api/resp/across/sweeper.js';
 import { assertDefined } from '../../../../../src/base/assert.js';
 import { KvorumError } from '../../../../../src/base/errors/error.js';
-import { PRIVATE_RECORDS_LEVEL } from '../../../../../src/kv/feature-level.js';
 import { FLUSHED, privateItems } from '../../../../../src/kv/private-records.js';
 import { FakeKeyspace } from '../../../../fixtures/fake-router-resp.js';
 import { openRespSession } from '../../../../fixtures/resp-session.js';
@@ -29,6 +29,8 @@ interface Bench {
   readonly warnings: string[];
   /** Moves the list `jobs`. `onStep` runs before each write, and may stall or fail it. */
   move(onStep: OnStep): Promise<string>;
+  /** Leaves the first `writes` of that move as release 0.5 made them, with its state in keys. */
+  moveAs05(writes: number): Promise<void>;
   settle(onStep?: OnStep): Promise<void>;
 }
 
@@ -56,8 +58,8 @@ function crashAt(at: number): OnStep {
   return (step) => (step >= at ? 'refused' : undefined);
 }
 
-async function benchOf(t: Test, featureLevel: number, areDroppable = true): Promise<Bench> {
-  const { client, router } = await openRespSession(t, { featureLevel });
+async function benchOf(t: Test, areDroppable = true): Promise<Bench> {
+  const { client, router } = await openRespSession(t);
   const [from, to] = [router.defaultKeyspace, router.keyspace('other') as FakeKeyspace];
   await client.ask('RPUSH', 'jobs', ...JOBS.split(''));
   const known = new Set([from, to]);
@@ -105,10 +107,21 @@ async function benchOf(t: Test, featureLevel: number, areDroppable = true): Prom
     known,
     warnings,
     move: (onStep) => stepping(onStep, () => client.ask('MOVE', 'jobs', '1')),
+    async moveAs05(writes) {
+      const droppable = areDroppable ? [from.name, to.name] : [];
+      const move = { id: 1, key: 'jobs', from: from.name, to: to.name, droppable };
+      const [source, destination] = [new KeySide(router, from, move), new KeySide(router, to, move)];
+      const steps = [
+        () => source.swap(null, 'open'),
+        () => destination.swap(null, 'open'),
+        () => call(to, 'rpush', destination.value, ...JOBS.split('')),
+        () => source.swap('open', 'taken', [], ['rename', 'jobs', source.value]),
+        () => destination.publish('open'),
+      ];
+      for (const step of steps.slice(0, writes)) await step();
+    },
     settle: (onStep) =>
       stepping(onStep, async () => {
-        // A move that has begun below level 5 is settled after the rise.
-        for (const each of known) each.featureLevel = PRIVATE_RECORDS_LEVEL;
         for (let sweeps = 0; sweeps < 3; sweeps++) await moves.sweep();
         for (const apply of late.splice(0)) apply();
       }),
@@ -131,16 +144,10 @@ function checkEnd(t: Test, { from, to }: Bench, reply: string, name: string): vo
   t.strictSame([...lists, ...privateKeysIn(from, to)], isMoved ? ['', JOBS] : [JOBS, ''], `${name}: ${reply.trim()}`);
 }
 
-/** Runs a test with the state of moves in keys, and in private records. */
-function atBothLevels(title: string, test: (t: Test, level: number) => Promise<void>): void {
-  for (const level of [PRIVATE_RECORDS_LEVEL - 1, PRIVATE_RECORDS_LEVEL])
-    t.test(`${title}, at level ${level}`, (t) => test(t, level));
-}
-
-atBothLevels('consumers of both databases get each element once, whenever they come', async (t, level) => {
+t.test('consumers of both databases get each element once, whenever they come', async (t) => {
   for (const first of STEPS) {
     for (const last of [first, first + 2, Infinity]) {
-      const bench = await benchOf(t, level);
+      const bench = await benchOf(t);
       const { from, to } = bench;
       const taken: string[] = [];
       const reply = await bench.move((step) => {
@@ -154,11 +161,11 @@ atBothLevels('consumers of both databases get each element once, whenever they c
   }
 });
 
-atBothLevels('a move that is interrupted at any write leaves the key in one database', async (t, level) => {
+t.test('a move that is interrupted at any write leaves the key in one database', async (t) => {
   for (const at of STEPS) {
     for (const fault of ['refused', 'unanswered'] as const) {
       for (const isCrash of [false, true]) {
-        const bench = await benchOf(t, level);
+        const bench = await benchOf(t);
         const reply = await bench.move((step) => (step === at ? fault : step > at && isCrash ? 'refused' : undefined));
         await bench.settle();
         const isMoved = at > TAKE || (at === TAKE && fault === 'unanswered');
@@ -171,11 +178,11 @@ atBothLevels('a move that is interrupted at any write leaves the key in one data
   }
 });
 
-atBothLevels('a move that stalls at any write answers truly, however far a sweep gets meanwhile', async (t, level) => {
+t.test('a move that stalls at any write answers truly, however far a sweep gets meanwhile', async (t) => {
   for (const isRecreated of [false, true]) {
     for (const at of isRecreated ? WRITES : STEPS) {
       for (const swept of [1, 2, 3, 4, Infinity]) {
-        const bench = await benchOf(t, level);
+        const bench = await benchOf(t);
         const stall: OnStep = (step) => (step === at ? bench.settle(crashAt(swept)) : undefined);
         const reply = await bench.move(recreating(bench, isRecreated ? [bench.to] : [], stall));
         await bench.settle();
@@ -187,29 +194,26 @@ atBothLevels('a move that stalls at any write answers truly, however far a sweep
   }
 });
 
-atBothLevels(
-  'the last write of a mover that has died leaves nothing behind, even if it arrives after a sweep',
-  async (t, level) => {
-    for (const isRecreated of [false, true]) {
-      for (const at of isRecreated ? WRITES : STEPS) {
-        for (const fault of ['unanswered', 'late'] as const) {
-          const bench = await benchOf(t, level);
-          const die: OnStep = (step) => (step === at ? fault : crashAt(at)(step));
-          const reply = await bench.move(recreating(bench, isRecreated ? [bench.to] : [], die));
-          await bench.settle();
-          await bench.settle();
-          checkEnd(t, bench, reply, `write ${at} is ${fault}`);
-        }
+t.test('the last write of a mover that has died leaves nothing behind, even if it arrives after a sweep', async (t) => {
+  for (const isRecreated of [false, true]) {
+    for (const at of isRecreated ? WRITES : STEPS) {
+      for (const fault of ['unanswered', 'late'] as const) {
+        const bench = await benchOf(t);
+        const die: OnStep = (step) => (step === at ? fault : crashAt(at)(step));
+        const reply = await bench.move(recreating(bench, isRecreated ? [bench.to] : [], die));
+        await bench.settle();
+        await bench.settle();
+        checkEnd(t, bench, reply, `write ${at} is ${fault}`);
       }
     }
-  },
-);
+  }
+});
 
-atBothLevels('a keyspace that is dropped or flushed leaves nothing behind in the other one', async (t, level) => {
+t.test('a keyspace that is dropped or flushed leaves nothing behind in the other one', async (t) => {
   for (const side of ['from', 'to'] as const) {
     for (const how of ['dropped', 'flushed']) {
       for (const at of STEPS) {
-        const bench = await benchOf(t, level);
+        const bench = await benchOf(t);
         const [gone, other] = side === 'from' ? [bench.from, bench.to] : [bench.to, bench.from];
         await bench.move(crashAt(at));
         const before = jobsIn(other);
@@ -224,10 +228,10 @@ atBothLevels('a keyspace that is dropped or flushed leaves nothing behind in the
   }
 });
 
-atBothLevels('a replica that does not know a keyspace yet does not take it for dropped', async (t, level) => {
+t.test('a replica that does not know a keyspace yet does not take it for dropped', async (t) => {
   for (const side of ['from', 'to'] as const) {
     for (const areDroppable of [false, true]) {
-      const bench = await benchOf(t, level, areDroppable);
+      const bench = await benchOf(t, areDroppable);
       const reply = await bench.move(crashAt(TAKE + 1));
       bench.known.delete(bench[side]);
       await bench.settle();
@@ -238,42 +242,90 @@ atBothLevels('a replica that does not know a keyspace yet does not take it for d
   }
 });
 
-atBothLevels('a key that appears in the destination leaves the original in the source', async (t, level) => {
-  const bench = await benchOf(t, level);
+t.test('a key that appears in the destination leaves the original in the source', async (t) => {
+  const bench = await benchOf(t);
   const { from, to } = bench;
   t.equal(await bench.move(recreating(bench, [to])), ':0\r\n');
   t.strictSame([jobsIn(from).join(''), jobsIn(to), privateKeysIn(from, to)], [JOBS, ['new'], []]);
 });
 
-atBothLevels(
-  'after a key has appeared in both databases, the original returns once its name is free',
-  async (t, level) => {
-    for (const isCrash of [false, true]) {
-      for (const isGivenUp of level < PRIVATE_RECORDS_LEVEL ? [false, true] : [false]) {
-        const bench = await benchOf(t, level);
-        const { from, to } = bench;
-        const reply = await bench.move(recreating(bench, [from, to], crashAt(isCrash ? TAKE + 1 : Infinity)));
-        await bench.settle();
-        await bench.settle(() => void t.fail('the wait costs a write'));
-        t.strictSame([jobsIn(from), jobsIn(to), privateKeysIn(to)], [['new'], ['new'], []]);
-        t.strictSame(bench.warnings, ['moved_key_waits']);
-        const [original] = textsOf(call(from, 'keys', 'kvorum:move:value:*'));
-        t.ok(
-          reply.startsWith('-UNKNOWN') &&
-            (isCrash || reply.endsWith(original === undefined ? ' "jobs" to get it back\r\n' : ` as ${original}\r\n`)),
-          reply,
-        );
+t.test('after a key has appeared in both databases, the original returns once its name is free', async (t) => {
+  for (const isCrash of [false, true]) {
+    const bench = await benchOf(t);
+    const { from, to } = bench;
+    const reply = await bench.move(recreating(bench, [from, to], crashAt(isCrash ? TAKE + 1 : Infinity)));
+    await bench.settle();
+    await bench.settle(() => void t.fail('the wait costs a write'));
+    t.strictSame([jobsIn(from), jobsIn(to), privateKeysIn(to)], [['new'], ['new'], []]);
+    t.strictSame(bench.warnings, ['moved_key_waits']);
+    t.ok(reply.startsWith('-UNKNOWN') && (isCrash || reply.endsWith(' "jobs" to get it back\r\n')), reply);
 
-        call(from, 'del', isGivenUp ? String(original) : 'jobs');
+    call(from, 'del', 'jobs');
+    await bench.settle();
+    t.strictSame([jobsIn(from).join(''), privateKeysIn(from, to)], [JOBS, []]);
+  }
+});
+
+t.test('an unfinished move of 0.5 leaves the key in one database, however a sweep is interrupted', async (t) => {
+  for (const writes of STEPS) {
+    for (const isRecreated of writes === TAKE + 1 ? [false, true] : [false]) {
+      for (const swept of [0, 1, 2, 3]) {
+        const bench = await benchOf(t);
+        await bench.moveAs05(writes);
+        if (isRecreated) call(bench.to, 'rpush', 'jobs', 'new');
+        await bench.settle(crashAt(swept));
         await bench.settle();
-        t.strictSame([jobsIn(from).join(''), privateKeysIn(from, to)], [isGivenUp ? 'new' : JOBS, []]);
+        checkEnd(
+          t,
+          bench,
+          writes > TAKE && !isRecreated ? ':1\r\n' : ':0\r\n',
+          `${writes} writes, ${swept} of a sweep`,
+        );
       }
     }
-  },
-);
+  }
+});
 
-atBothLevels('a record that a client has written reaches no key of another keyspace', async (t, level) => {
-  const bench = await benchOf(t, level);
+t.test('an unfinished move of 0.5 leaves nothing behind if its other keyspace is dropped or flushed', async (t) => {
+  for (const side of ['from', 'to'] as const) {
+    for (const how of ['dropped', 'flushed']) {
+      for (const writes of STEPS) {
+        const bench = await benchOf(t);
+        const [gone, other] = side === 'from' ? [bench.from, bench.to] : [bench.to, bench.from];
+        await bench.moveAs05(writes);
+        const before = jobsIn(other);
+        if (how === 'dropped') {
+          bench.known.delete(gone);
+          call(bench.system, 'del', `keyspace/${gone.name}`);
+        } else call(gone, 'flushdb');
+        await bench.settle();
+        t.strictSame(
+          [jobsIn(other), privateKeysIn(other)],
+          [before, []],
+          `${gone.name} is ${how} after ${writes} writes`,
+        );
+      }
+    }
+  }
+});
+
+t.test('the original of a move of 0.5 waits for its name, or is given up by deleting its key', async (t) => {
+  for (const isGivenUp of [false, true]) {
+    const bench = await benchOf(t);
+    const { from, to } = bench;
+    await bench.moveAs05(TAKE + 1);
+    for (const each of [from, to]) call(each, 'rpush', 'jobs', 'new');
+    await bench.settle();
+    t.strictSame([bench.warnings, privateKeysIn(to)], [['moved_key_waits'], []]);
+    const [original = ''] = textsOf(call(from, 'keys', 'kvorum:move:value:*'));
+    call(from, 'del', isGivenUp ? original : 'jobs');
+    await bench.settle();
+    t.strictSame([jobsIn(from).join(''), privateKeysIn(from, to)], [isGivenUp ? 'new' : JOBS, []]);
+  }
+});
+
+t.test('a record that a client has written reaches no key of another keyspace', async (t) => {
+  const bench = await benchOf(t);
   const keys = ['kvorum:move:record:1{secret}', 'kvorum:move:value:1{secret}'] as const;
   for (const key of keys) call(bench.to, 'set', key, JSON.stringify(['open', 1, 'secret', 'third', 'other']));
   const forged = ['open', 'taken', 'refused'].flatMap((state) =>
@@ -286,21 +338,10 @@ atBothLevels('a record that a client has written reaches no key of another keysp
   }
 });
 
-t.test('a move completes if the level rises before any of its writes', async (t) => {
-  for (const at of STEPS) {
-    const bench = await benchOf(t, PRIVATE_RECORDS_LEVEL - 1);
-    const reply = await bench.move((step) => {
-      if (step === at) for (const each of bench.known) each.featureLevel = PRIVATE_RECORDS_LEVEL;
-    });
-    t.equal(reply, ':1\r\n');
-    checkEnd(t, bench, reply, `write ${at}`);
-  }
-});
-
-atBothLevels('a flush during a move revives no key, and leaves nothing behind', async (t, level) => {
+t.test('a flush during a move revives no key, and leaves nothing behind', async (t) => {
   for (const side of ['from', 'to'] as const) {
     for (const at of STEPS) {
-      const bench = await benchOf(t, level);
+      const bench = await benchOf(t);
       const reply = await bench.move((step) => void (step === at && call(bench[side], 'flushdb')));
       await bench.settle();
       // The flush deletes the original until it is taken, and the copy once it is stored.
@@ -323,7 +364,7 @@ t.test('a grant on a prefix does not cover the exact form of a move of 0.5', asy
 });
 
 t.test('no step of a move shows a key other than the moved one', async (t) => {
-  const bench = await benchOf(t, PRIVATE_RECORDS_LEVEL);
+  const bench = await benchOf(t);
   const seen: string[] = [];
   await bench.move(
     () => void seen.push([bench.from, bench.to].map((each) => textsOf(call(each, 'keys', '*')).join()).join('|')),

@@ -9,11 +9,10 @@ function scriptOf(source: string): Script {
   return new ScriptCache().add(Buffer.from(source));
 }
 
-function scriptsAt({ keyspace, member }: RaftNode, current = 1): LoadedScripts {
+function scriptsAt({ keyspace, member }: RaftNode): LoadedScripts {
   return new LoadedScripts({
     store: keyspace,
     member,
-    level: { current },
     cache: new ScriptCache(),
     awaitPropagation: () => Promise.resolve(),
     cachedAtPeers: () => Promise.resolve([]),
@@ -63,11 +62,6 @@ t.test('a replica that has missed a load finds the script after it has caught up
   cluster.isolate(follower.id, false);
   await behind.catchUp();
   t.ok(behind.fetch(script.sha));
-});
-
-t.test('nothing is written at feature level 0', async (t) => {
-  const scripts = scriptsAt(await (await startRaft(t)).leader(), 0);
-  t.strictSame([scripts.isEnabled, scripts.load(scriptOf('1')), scripts.catchUp()], [false, null, null]);
 });
 
 t.test('the cache keeps a script in use while others pass through it', async (t) => {

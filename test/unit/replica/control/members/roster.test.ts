@@ -12,13 +12,10 @@ function add(members: MemberMap, group: string, facts: object): void {
   members.set(group as GroupId, Object.assign(facts, { group }) as unknown as AnyMember);
 }
 
-function rosterOf(
-  members: MemberMap,
-  { level = 0, rebuilt = [] as readonly string[], topology = TOPOLOGY } = {},
-): Roster {
+function rosterOf(members: MemberMap, { rebuilt = [] as readonly string[], topology = TOPOLOGY } = {}): Roster {
   const groups = { members, topology, isRebuilding: (group: GroupId) => rebuilt.includes(group) };
   const firstKeyspace = new FirstKeyspace({ ...groups, isLate: () => false });
-  return new Roster({ ...groups, firstKeyspace, level: () => level, isUnfounded: () => false });
+  return new Roster({ ...groups, firstKeyspace, isUnfounded: () => false });
 }
 
 /** A Raft member with these voters, whose facts a test may change. */
@@ -28,27 +25,26 @@ function voting(voters: readonly string[], removed: readonly string[] = []) {
 }
 
 t.test('the system group lists the members, once it is known to work', async (t) => {
-  const idsAt = (level: number, revision: number): readonly string[] => {
+  const idsAt = (revision: number): readonly string[] => {
     const members = new MemberMap();
     add(members, 'orders/0', voting(['n1', 'n4']));
     add(members, SYSTEM_GROUP, { ...voting(['n1', 'n2']), revision });
-    return Object.assign(rosterOf(members, { level }), { system: members.get(SYSTEM_GROUP) }).ids;
+    return Object.assign(rosterOf(members), { system: members.get(SYSTEM_GROUP) }).ids;
   };
-  t.strictSame(idsAt(5, 1), ['n1', 'n2']);
-  t.strictSame(idsAt(4, 1), ['n1', 'n4'], 'releases up to 0.5 change the first keyspace');
-  t.strictSame(idsAt(5, 0), ['n1', 'n4'], 'after 0.1, the founders may be gone');
+  t.strictSame(idsAt(1), ['n1', 'n2']);
+  t.strictSame(idsAt(0), ['n1', 'n4'], 'after 0.1, the founders may be gone');
 });
 
 t.test('a replica that release 0.1 has added keeps its role while the system group does not know it', async (t) => {
   const members = new MemberMap();
   add(members, 'orders/0', voting(['n1', 'n4']));
   add(members, SYSTEM_GROUP, { ...voting([]), membershipStatus: 'unknown', revision: 0 });
-  t.equal(Object.assign(rosterOf(members, { level: 7 }), { system: members.get(SYSTEM_GROUP) }).ownStatus, 'voter');
+  t.equal(Object.assign(rosterOf(members), { system: members.get(SYSTEM_GROUP) }).ownStatus, 'voter');
 });
 
 t.test('absence from a replayed membership is no removal', async (t) => {
   const system = voting(['n1', 'n2', 'n4', 'n5']);
-  const roster = Object.assign(rosterOf(new MemberMap(), { level: 7 }), { system });
+  const roster = Object.assign(rosterOf(new MemberMap()), { system });
   t.strictSame(roster.ids, ['n1', 'n2', 'n4', 'n5']);
   system.memberships = voting(['n1', 'n2'], ['n5']).memberships;
   t.strictSame([roster.ids, roster.keepsAbsent], [['n1', 'n2', 'n4'], true]);

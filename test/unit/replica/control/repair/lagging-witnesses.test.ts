@@ -2,18 +2,13 @@
 import t, { type Test } from 'tap';
 import { assertDefined } from '../../../../../src/base/assert.js';
 import type { ReplicaId } from '../../../../../src/base/brand.js';
-import { CURRENT_RELEASE, RELEASE_0_6 } from '../../../../../src/base/releases.js';
 import type { EngineMessage } from '../../../../../src/engines/messages.js';
 import { SemisyncMember } from '../../../../../src/replica/groups/semisync/member.js';
 import { VirtualCluster } from '../../../../fixtures/virtual-cluster.js';
 import { controlOf, put, settle } from '../members/support.js';
 
 /** One partition with `copies` holders. */
-async function start(
-  t: Test,
-  copies: number,
-  { level = CURRENT_RELEASE.level, promotion = 'auto', replicas = copies + 1 } = {},
-) {
+async function start(t: Test, copies: number, { promotion = 'auto', replicas = copies + 1 } = {}) {
   const faults = { drops: (_message: EngineMessage): boolean => false, install: () => Promise.resolve() };
   const prototype = SemisyncMember.prototype as unknown as {
     onEngineMessage: (message: EngineMessage) => void;
@@ -28,7 +23,7 @@ async function start(
 
   const keyspace = { engine: 'semisync', replicationFactor: copies, writeQuorum: 1, promotion };
   const topology = { replicas, keyspaces: { default: keyspace }, repair: { auto: true } };
-  const cluster = await VirtualCluster.start(t, { hasDisks: true, topology, setup: () => ({ release: { level } }) });
+  const cluster = await VirtualCluster.start(t, { hasDisks: true, topology });
   await cluster.sleep(3000);
   const find = (id: ReplicaId) => cluster.node(id).replica.semisyncMembers[0];
   const memberOf = (id: ReplicaId) => assertDefined(find(id), `${id} has the partition`);
@@ -75,31 +70,28 @@ t.test('a joiner that has not received its addition is a witness', async (t) => 
   t.strictSame(memberOf(leader).founders.voters.toSorted(), [leader, follower].toSorted());
 });
 
-for (const obstacle of ['the leaving member is down', 'the feature level is that of 0.6'] as const) {
-  t.test(`a leader that is lost during a removal is not retired while ${obstacle}`, async (t) => {
-    const isDown = obstacle === 'the leaving member is down';
-    const stage = await start(t, 2, isDown ? { replicas: 5 } : { level: RELEASE_0_6.level });
-    const { cluster, faults, leader, memberOf } = stage;
-    const leaving = stage.inRole('follower');
-    const hasRemoval = (id: ReplicaId) => memberOf(id).memberships.latest.membership.outgoing.length === 3;
-    t.equal(await put(cluster, leader, 'default', 'k'), 'ok');
-    faults.drops = ({ to }) => to === leader && hasRemoval(leader);
-    await stage.drain(leaving);
-    await cluster.until('the removal', () => hasRemoval(leaving));
-    await cluster.sleep(50);
-    if (isDown) await cluster.stop(leaving);
-    const disk = cluster.diskOf(leader);
-    await stage.loseLeader();
-    await cluster.sleep(10_000);
-    t.equal(cluster.node(leader).replica.system?.member.caughtUp, false, 'the new directory is not admitted');
+t.test('a leader that is lost during a removal is not retired while the leaving member is down', async (t) => {
+  const stage = await start(t, 2, { replicas: 5 });
+  const { cluster, faults, leader, memberOf } = stage;
+  const leaving = stage.inRole('follower');
+  const hasRemoval = (id: ReplicaId) => memberOf(id).memberships.latest.membership.outgoing.length === 3;
+  t.equal(await put(cluster, leader, 'default', 'k'), 'ok');
+  faults.drops = ({ to }) => to === leader && hasRemoval(leader);
+  await stage.drain(leaving);
+  await cluster.until('the removal', () => hasRemoval(leaving));
+  await cluster.sleep(50);
+  await cluster.stop(leaving);
+  const disk = cluster.diskOf(leader);
+  await stage.loseLeader();
+  await cluster.sleep(10_000);
+  t.equal(cluster.node(leader).replica.system?.member.caughtUp, false, 'the new directory is not admitted');
 
-    await cluster.stop(leader);
-    cluster.disks.set(leader, disk);
-    await cluster.start(leader);
-    if (isDown) await cluster.start(leaving);
-    t.strictSame(await stage.healed('k'), [true, true]);
-  });
-}
+  await cluster.stop(leader);
+  cluster.disks.set(leader, disk);
+  await cluster.start(leader);
+  await cluster.start(leaving);
+  t.strictSame(await stage.healed('k'), [true, true]);
+});
 
 t.test('a removal that only a deposed leader has does not block the rebuild of its successor', async (t) => {
   const { cluster, drain, faults, healed, inRole, leader, memberOf, spare } = await start(t, 2);

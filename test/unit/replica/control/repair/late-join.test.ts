@@ -1,6 +1,6 @@
 /** An empty leaderless replica without a system group, in a directory that lacks `mayReplace`, as one created by 0.4 does. */
 import t from 'tap';
-import { REPAIR_LEVEL } from '../../../../../src/kv/feature-level.js';
+import { LOWEST_LEVEL } from '../../../../../src/kv/feature-level.js';
 import { NO_REPAIR } from '../../../../../src/storage/repair-record.js';
 import { LIKES, startLeaderless, type LeaderlessCluster } from '../../../../fixtures/replica/engine-clusters.js';
 import { put } from '../../../../fixtures/replica/leaderless-caller.js';
@@ -32,7 +32,7 @@ for (const restarts of [false, true]) {
     }
 
     const { member, replica } = await cluster.start('n3');
-    replica.level.onAccepted(digest.from, { current: REPAIR_LEVEL, supported: REPAIR_LEVEL });
+    replica.level.handshake().onAccepted(digest.from, { current: LOWEST_LEVEL, supported: LOWEST_LEVEL });
     t.strictSame(
       [replica.repair.isOn, replica.repair.isRebuilding(LIKES)],
       [false, false],

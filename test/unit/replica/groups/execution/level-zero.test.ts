@@ -10,7 +10,7 @@ t.test('at feature level 0 the log carries the source, and every replica runs it
   const cluster = await startRaft(t);
   const { keyspace, member } = await cluster.follower();
   const draw = script("return redis.call('APPEND', 'drawn', math.random(100000, 999999))");
-  const { calls: current } = calls(draw) as Required<Command>;
+  const { calls: current } = calls({ name: draw.name, args: draw.args }) as Required<Command>;
   const logged = { operations: [], calls: { ...current, level: 0 } };
   await Promise.all(Array.from({ length: 8 }, () => submit(member.writes, logged)));
   const entry = Buffer.from(member.raft.entryAt(member.appliedIndex).payload).toString('latin1');

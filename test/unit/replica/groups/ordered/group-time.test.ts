@@ -11,7 +11,7 @@ function groupTime(aheadMs: number, floorAheadMs = aheadMs) {
   const clock = { monotonicMs: () => at.monotonicMs, wallMs: agreedMs };
   const agreed = { ...ownTime(clock), floorMs: () => START_MS + at.monotonicMs + floorAheadMs };
   const state = { index: 0, kv: { timeMs: START_MS, lag: 0, nextExpiryMs: START_MS + 1 } } as never;
-  return { at, time: new GroupTime({ clock, agreed, state, lastIndex: () => 0, logsLag: () => true }) };
+  return { at, time: new GroupTime({ clock, agreed, state, lastIndex: () => 0 }) };
 }
 
 t.test('what right clocks differ by is made up for gradually, in both directions', async (t) => {

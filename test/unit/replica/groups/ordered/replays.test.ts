@@ -81,7 +81,6 @@ class Group {
       },
       wake: () => undefined,
       read: () => undefined,
-      level: () => 1,
       noLeader: () => new KvorumError('no_leader'),
       target: () => ({ leader: SELF, term: TERM }),
     });

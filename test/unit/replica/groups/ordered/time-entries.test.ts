@@ -28,7 +28,6 @@ class Bench {
   agreed: ClusterTime;
 
   hasAppliedLog = true;
-  logsLag = true;
   saved: RememberedTime | null = null;
 
   /** With `kv`, the replica has restarted: on the same boot of its machine with `remembered`, otherwise after a reboot. */
@@ -49,8 +48,6 @@ class Bench {
       isStalled: () => false,
       tickGapMs: 2000,
       refusesRenewals: () => false,
-      logsLag: () => this.logsLag,
-      logsLead: () => true,
       lastIndex: () => this.appended,
       peers: () => IDS,
       send: (message) => this.sent.push(message),
@@ -470,21 +467,6 @@ t.test('the log tells a rebooted leader that its keys got their expiry from a sl
   bench.hear(0, 0);
   const passedMs = bench.time.nowMs() - (START_MS - HOUR_MS);
   t.ok(passedMs > 95_000 && passedMs <= 100_000, `${passedMs} ms of the downtime count, and not the hour`);
-});
-
-t.test('below feature level 3 a timestamp has no lag, which older replicas could not read', async (t) => {
-  const bench = new Bench();
-  bench.logsLag = false;
-  bench.hear(-HOUR_MS);
-  bench.write(short);
-  bench.apply();
-  t.equal(bench.kv.lag, 0);
-  const follower = new Bench(bench.kv, { agreedMs: 0, floorMs: START_MS });
-  follower.logsLag = false;
-  follower.hear(-HOUR_MS);
-  follower.time.onApplied();
-  follower.hear(-HOUR_MS, 0);
-  t.equal(follower.time.nowMs(), START_MS - HOUR_MS, 'a member that has seen the slow clock does not jump');
 });
 
 t.test('a leader corrects a lag that the log overstates', async (t) => {

@@ -18,7 +18,6 @@ class Bench implements WriteWaiter {
   nowMs = 0;
   leader: ReplicaId | null = replicaId('n1');
   term: Term = term(1);
-  level = 1;
   readonly proposed: { readonly id: number; readonly payload: Uint8Array }[] = [];
   /** The answers, in order: `<token> <answer>`. */
   readonly answers: string[] = [];
@@ -42,7 +41,6 @@ class Bench implements WriteWaiter {
       send: () => undefined,
     },
     prng: createPrng(1),
-    level: () => this.level,
     executor: {
       passes: () => false,
       propose: (proposal) => {
@@ -339,7 +337,6 @@ t.test('a write that is refused after a later one goes out before it again', asy
 
 t.test('a follower recognizes its tagged batch without the answer of the leader', async (t) => {
   const bench = new Bench();
-  bench.level = 2;
   const [first = 0, second = 0] = [bench.write(1), bench.write(1)];
   const [committed, lost] = [bench.entry(first, 3, 1), bench.entry(second, 4, 1)];
   t.notOk(isSameBatch(committed.payload, lost.payload), 'the engine can tell equal commands apart');
@@ -351,17 +348,11 @@ t.test('a follower recognizes its tagged batch without the answer of the leader'
   t.strictSame(bench.ids, [first, second, second]);
 });
 
-t.test('a batch has no tag below feature level 2, or at the leader', async (t) => {
-  for (const [level, leader] of [
-    [1, 'n1'],
-    [2, 'n2'],
-  ] as const) {
-    // prettier-ignore
-    const bench = Object.assign(new Bench(), { level, leader: replicaId(leader) });
-    bench.write(1);
-    bench.write(1);
-    t.strictSame(bench.proposed[0]?.payload, bench.proposed[1]?.payload);
-  }
+t.test('a batch has no tag at the leader', async (t) => {
+  const bench = Object.assign(new Bench(), { leader: replicaId('n2') });
+  bench.write(1);
+  bench.write(1);
+  t.strictSame(bench.proposed[0]?.payload, bench.proposed[1]?.payload);
 });
 
 t.test('a batch that has timed out for some of its waiters is not proposed again', async (t) => {

@@ -1,13 +1,11 @@
 import t, { type Test } from 'tap';
-import { groupId, replicaId } from '../../../../../../src/base/brand.js';
-import { DECLARATIONS_LEVEL } from '../../../../../../src/kv/feature-level.js';
+import { groupId } from '../../../../../../src/base/brand.js';
 import type { SemisyncMember } from '../../../../../../src/replica/groups/semisync/member.js';
 import type { VirtualCluster } from '../../../../../fixtures/virtual-cluster.js';
 import { add, remove } from '../../members/support.js';
 import { changed, grow, holds, put, start, THREE, voters } from './support.js';
 
 const ORDERED = { orders: { engine: 'raft' }, feed: { engine: 'semisync', writeQuorum: 1, promotion: 'auto' } };
-const BELOW = DECLARATIONS_LEVEL - 1;
 const ALL = { ...ORDERED, carts: { engine: 'lww' } };
 
 void t.test('a host joins with a topology that lacks keyspaces, and has another', async (t) => {
@@ -50,12 +48,12 @@ void t.test('a keyspace closes once it has left all topologies, and returns with
 });
 
 void t.test('a keyspace whose founders were removed before it ran begins after the upgrade', async (t) => {
-  const cluster = await grow(t, {}, BELOW);
+  const cluster = await grow(t, {});
   await changed(cluster, 'n2', remove('n1'));
   await cluster.stop('n1');
-  for (const id of ['n2', 'n3']) await start(cluster, id, ORDERED, BELOW);
+  for (const id of ['n2', 'n3']) await start(cluster, id, ORDERED);
   await cluster.sleep(3000);
-  for (const id of ['n2', 'n3']) await start(cluster, id, ORDERED, DECLARATIONS_LEVEL);
+  for (const id of ['n2', 'n3']) await start(cluster, id, ORDERED);
   for (const name of Object.keys(ORDERED)) t.equal(await put(cluster, ['n2', 'n3'], name), 'n2,n3');
 });
 
@@ -90,52 +88,29 @@ void t.test('a copy that was lost while its keyspace was retired is rebuilt befo
   for (const id of THREE) await holds(cluster, id, 'orders');
 });
 
-/** Three founders below the feature level, of which n4 has replaced n3. */
+/** Three founders, of which n4 has replaced n3. */
 async function withReplacedFounder(t: Test): Promise<VirtualCluster> {
-  const cluster = await grow(t, {}, BELOW, 3);
-  await start(cluster, 'n4', {}, BELOW);
+  const cluster = await grow(t, {}, 3);
+  await start(cluster, 'n4', {});
   await changed(cluster, 'n1', add('n4'));
   await changed(cluster, 'n1', remove('n3'));
   await cluster.stop('n3');
   return cluster;
 }
 
-for (const upgrades of ['before', 'after']) {
-  void t.test(`an unused keyspace outlasts two of three founders, with the upgrade ${upgrades} the loss`, async (t) => {
-    const cluster = await withReplacedFounder(t);
-    await start(cluster, 'n2', ORDERED, DECLARATIONS_LEVEL);
-    await start(cluster, 'n4', {}, DECLARATIONS_LEVEL);
-    await cluster.sleep(4000);
-    t.equal(voters(cluster, 'n2', 'orders'), 'n1,n2,n3', 'it begins with the founders');
-    if (upgrades === 'before') {
-      await start(cluster, 'n1', {}, DECLARATIONS_LEVEL);
-      await cluster.until('the group at n4', () => cluster.node('n4').replica.members.has(groupId('orders', 0)));
-    }
-    await cluster.stop('n1');
-    await cluster.sleep(4000);
-    t.equal(await changed(cluster, 'n2', remove('n1')).catch(String), undefined, 'the removal ends');
-    for (const name of Object.keys(ORDERED)) t.equal(await put(cluster, ['n2', 'n4'], name), 'n2,n4');
-  });
-}
-
-void t.test('below the feature level an unused keyspace begins when its lost founder returns', async (t) => {
+void t.test('a new keyspace outlasts two of three founders', async (t) => {
   const cluster = await withReplacedFounder(t);
+  await start(cluster, 'n2', ORDERED);
+  await cluster.until('the group at n4', () => cluster.node('n4').replica.members.has(groupId('orders', 0)));
   await cluster.stop('n1');
-  for (const id of ['n2', 'n4']) await start(cluster, id, ALL, BELOW);
-  await cluster.sleep(5000);
-  // The leaderless keyspace makes the removal wait for n1.
-  const members = cluster.node('n2').router.system?.members;
-  await members?.change(remove('n1'), null);
-  await cluster.sleep(1000);
-  await members?.cancel(replicaId('n1'));
-  await start(cluster, 'n1', ALL, BELOW);
-  await put(cluster, ['n1', 'n2'], 'orders');
-  await t.resolves(holds(cluster, 'n4', 'orders'));
+  await cluster.sleep(4000);
+  t.equal(await changed(cluster, 'n2', remove('n1')).catch(String), undefined, 'the removal ends');
+  for (const name of Object.keys(ORDERED)) t.equal(await put(cluster, ['n2', 'n4'], name), 'n2,n4');
 });
 
 void t.test('a new initial membership answers a pending promotion', async (t) => {
   const cluster = await withReplacedFounder(t);
-  await start(cluster, 'n2', { feed: { engine: 'semisync', writeQuorum: 1, promotion: 'manual' } }, BELOW);
+  await start(cluster, 'n2', { feed: { engine: 'semisync', writeQuorum: 1, promotion: 'manual' } });
   const member = cluster.node('n2').replica.member(groupId('feed', 0)) as SemisyncMember;
   const promotion = member.operators.promote(false);
   member.form(member.founders);

@@ -3,40 +3,29 @@ import type { Test } from 'tap';
 import { groupId } from '../../../../../../src/base/brand.js';
 import { isLeaderless } from '../../../../../../src/replica/groups/any-member.js';
 import type { MemberRequest } from '../../../../../../src/replica/member-control.js';
-import { SUPPORTED_LEVEL } from '../../../../../../src/state-machine/supported-level.js';
 import { VirtualCluster } from '../../../../../fixtures/virtual-cluster.js';
 import { add, change } from '../../members/support.js';
 
 export const THREE = ['n1', 'n2', 'n3'];
 
 /** Starts three replicas, of which the first `founders` found the cluster and add the others. */
-export async function grow(
-  t: Test,
-  declared: object = {},
-  level = SUPPORTED_LEVEL,
-  founders = 1,
-): Promise<VirtualCluster> {
+export async function grow(t: Test, declared: object = {}, founders = 1): Promise<VirtualCluster> {
   const replicas = THREE.map((_, at) => ({ joining: at >= founders }));
   const cluster = new VirtualCluster(t, {
     topology: { replicas, repair: { auto: true } },
     hasDisks: true,
     setup: (id) => (id === 'n4' ? { topology: { replicas: [...replicas, { joining: true }] } } : {}),
   });
-  for (const id of THREE) await start(cluster, id, declared, level);
+  for (const id of THREE) await start(cluster, id, declared);
   await cluster.until('a system group', () => cluster.node('n1').replica.system?.member.caughtUp);
   for (const id of THREE.slice(founders)) await changed(cluster, 'n1', add(id));
   await cluster.sleep(500);
   return cluster;
 }
 
-/** Starts or restarts a replica whose topology has `declared` beside `default`, and that offers up to `level`. */
-export async function start(
-  cluster: VirtualCluster,
-  id: string,
-  declared: object = {},
-  level = SUPPORTED_LEVEL,
-): Promise<void> {
-  await cluster.restart(id, { topology: { keyspaces: { default: {}, ...declared } }, release: { level } });
+/** Starts or restarts a replica whose topology has `declared` beside `default`. */
+export async function start(cluster: VirtualCluster, id: string, declared: object = {}): Promise<void> {
+  await cluster.restart(id, { topology: { keyspaces: { default: {}, ...declared } } });
 }
 
 /** Makes a change of members, which must succeed. */

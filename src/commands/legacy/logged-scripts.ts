@@ -1,15 +1,16 @@
 /**
- * Scripts whose source is in the log (feature level 0). Every replica runs them, also in a replay, so all that a script
+ * Scripts whose source is in the log (stored entries of feature level 0), and the logged form of SCRIPT LOAD and FLUSH.
+ * Every replica runs them, also in a replay, so all that a script
  * can observe here is frozen as release 4495295b had it, down to the texts of errors.
  */
-import { latin1ToBytes } from '../../native-like/bytes/index.js';
-import type { CallRequest } from '../kv/types.js';
-import { readShebang, scriptCache, legacyRuntime } from '../lua/index.js';
-import { stringOf } from './arguments.js';
-import type { ErrorReply } from './replies.js';
-import { NO_SCRIPT, refusedScript, scriptKeys, type ScriptHost } from './scripts.js';
-import type { Transaction } from './transaction.js';
-import type { Reply } from './types.js';
+import { latin1ToBytes } from '../../../native-like/bytes/index.js';
+import type { CallRequest } from '../../kv/types.js';
+import { readShebang, scriptCache, legacyRuntime } from '../../lua/index.js';
+import { stringOf } from '../arguments.js';
+import type { ErrorReply } from '../replies.js';
+import { NO_SCRIPT, refusedScript, scriptKeys, type ScriptHost } from '../scripts.js';
+import type { Transaction } from '../transaction.js';
+import type { Reply } from '../types.js';
 
 /** Commands of Redis that are refused as not allowed; any other is refused as unknown. */
 const NOT_ALLOWED: ReadonlySet<string> = new Set(
