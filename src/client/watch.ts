@@ -223,8 +223,9 @@ export class Watch implements AsyncIterableIterator<WatchEvent>, AsyncDisposable
     const { events, part } = reader;
     if (this.#isClosed) return;
     for (let event = events[reader.at]; event !== undefined; event = events[++reader.at]) {
-      if (event.event === undefined || event.event === 'state') return void this.#offering.push(reader);
-      if (event.event === 'end') return void this.#reopen(reader, event);
+      const { event: name = 'message' } = event;
+      if (name === 'message' || name === 'state') return void this.#offering.push(reader);
+      if (name === 'end') return void this.#reopen(reader, event);
       part.id = event.id ?? part.id;
     }
     reader.events = NO_EVENTS;
