@@ -14,7 +14,7 @@ export function duration(text: string): number {
 }
 
 const AGO = /^(\d{1,6}) ?(s|secs?|seconds?|m|mins?|minutes?|h|hours?|d|days?) ago$/;
-const DATE_TIME = /^(\d{4}-\d\d-\d\d)(?:[t ](\d\d:\d\d)(:\d\d)?(?:[.,](\d{1,9}))? ?(z|utc|[+-]\d\d(?::?\d\d)?)?)?$/;
+const DATE_TIME = /^(\d{4}-\d\d-\d\d)(?:[t ](\d\d:\d\d)(?:(:\d\d)(?:[.,](\d{1,9}))?)? ?(z|utc|[+-]\d\d(?::?\d\d)?)?)?$/;
 
 /** Parses an ISO 8601 time, which is local without a zone, or one such as `10 minutes ago`, into milliseconds since 1970. */
 export function instant(text: string, nowMs: number): number {
@@ -35,7 +35,19 @@ export function instant(text: string, nowMs: number): number {
     throw new InvalidArgumentError(`Write a time like 2027-03-02T14:02:59Z, '2027-03-02 15:02' or '10 minutes ago'.`);
   if (zone === undefined && !localText(atMs).startsWith(plain))
     throw new InvalidArgumentError('The local clock has skipped this time: add a zone.');
+  const laterMs = zone === undefined ? repetitionOf(atMs) : atMs;
+  if (laterMs !== atMs)
+    throw new InvalidArgumentError(
+      `The local clock has shown this time twice: add a zone, as in ${localText(atMs)} or ${localText(laterMs)}.`,
+    );
   return atMs;
+}
+
+/** The time at which the local clock, after it was set back, shows the time of `atMs` again; `atMs` if it does not. */
+function repetitionOf(atMs: number): number {
+  const offsetMs = (ms: number): number => new Date(ms).getTimezoneOffset() * 60_000;
+  const laterMs = atMs + offsetMs(atMs + 86_400_000) - offsetMs(atMs);
+  return laterMs - offsetMs(laterMs) === atMs - offsetMs(atMs) ? laterMs : atMs;
 }
 
 export function atOption(): Option {

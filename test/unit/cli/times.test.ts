@@ -37,3 +37,15 @@ t.test('and refuses times that do not exist', async (t) => {
   for (const text of refused)
     t.throws(() => instant(text, NOW_MS), { code: exactly('commander.invalidArgument') }, text);
 });
+
+t.test('and times that are ambiguous', async (t) => {
+  t.throws(() => instant('2027-03-02 14:02.59Z', NOW_MS), { message: /^Write a time like/ });
+  t.throws(() => instant('2027-10-31 02:30', NOW_MS), { message: /02:30:00.000\+02:00 or .*02:30:00.000\+01:00/ });
+  const hours = ['01:59:59', '03:00', '02:30+01'].map((time) => new Date(instant(`2027-10-31 ${time}`, NOW_MS)));
+  t.strictSame(
+    hours.map((time) => time.getUTCHours()),
+    [23, 2, 1],
+  );
+  process.env['TZ'] = 'Australia/Lord_Howe';
+  t.throws(() => instant('2027-04-04 01:45', NOW_MS), { message: /twice/ }, 'a clock that goes back by half an hour');
+});
