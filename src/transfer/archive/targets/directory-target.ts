@@ -11,6 +11,9 @@ const TEMPORARY_NAME = /^\.kvorum-[0-9a-f]{16}\.part$/;
 /** The age from which a temporary file counts as left by a crash. A younger one may be another archiver's write in progress. */
 const STALE_MS = 60 * 60 * 1000;
 
+/** The answers of a file system that has no fsync for directories, such as some network shares. */
+const NO_FOLDER_SYNC: ReadonlySet<string> = new Set(['EINVAL', 'EBADF', 'ENOTSUP']);
+
 /** An archive in a directory. An object is a file, which gets its name only when it is complete and durable. */
 export class DirectoryTarget implements ArchiveTarget {
   readonly address: string;
@@ -103,7 +106,9 @@ async function writeDurably(path: string, content: Uint8Array): Promise<void> {
 
 async function syncFolder(path: string): Promise<void> {
   await using folder = await open(path);
-  await folder.sync();
+  await folder.sync().catch((error: NodeJS.ErrnoException) => {
+    if (!NO_FOLDER_SYNC.has(error.code ?? '')) throw error;
+  });
 }
 
 async function removeStaleFiles(folder: string): Promise<void> {

@@ -1,5 +1,6 @@
 import { Buffer } from 'node:buffer';
 import { mkdirSync, readdirSync, statSync, utimesSync, writeFileSync } from 'node:fs';
+import { open, type FileHandle } from 'node:fs/promises';
 import { join } from 'node:path';
 import t from 'tap';
 import { isArchiveAddress, openTarget } from '../../../../src/transfer/archive/targets/targets.js';
@@ -23,6 +24,20 @@ t.test('the first write makes the folders, for the owner alone', async (t) => {
     paths.map((path) => statSync(join(folder, path)).mode & 0o777),
     [0o700, 0o700, 0o700, 0o600],
   );
+});
+
+t.test('a file system without fsync for directories is written, and a failed fsync is an error', async (t) => {
+  const folder = testDirectory(t);
+  await using handle = await open(folder);
+  let code = 'EINVAL';
+  t.capture(Object.getPrototypeOf(handle) as FileHandle, 'sync', async function (this: FileHandle) {
+    if ((await this.stat()).isDirectory()) throw Object.assign(new Error(code), { code });
+  });
+  const target = await opened(t, folder);
+  await target.put('log/1', CONTENT);
+  t.strictSame(readdirSync(join(folder, 'log')), ['1']);
+  code = 'EIO';
+  await t.rejects(target.put('log/2', CONTENT), { message: /cannot be written/ });
 });
 
 t.test('temporary files are not listed, and a writer removes the stale ones', async (t) => {
