@@ -1,5 +1,6 @@
 import type * as S3 from '@aws-sdk/client-s3';
 import { KvorumError } from '../../../base/errors/error.js';
+import { proxyOptions } from './s3-proxy.js';
 
 export type Sdk = typeof S3;
 
@@ -14,7 +15,7 @@ export interface Connection {
 }
 
 /** Loads the S3 client, and configures it from the `AWS_*` variables and the profile. */
-export async function connectToS3(silenceMs: number): Promise<Connection> {
+export async function connectToS3(bucket: string, silenceMs: number): Promise<Connection> {
   // The client warns that its later versions drop Node.js 20, which a user of this pinned version cannot act on.
   process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] ??= 'true';
   const sdk = await import('@aws-sdk/client-s3').catch((cause: unknown) => {
@@ -24,15 +25,20 @@ export async function connectToS3(silenceMs: number): Promise<Connection> {
   // Only a client can tell what the variables and the profile say. This one sends no request to S3.
   const { config } = new sdk.S3Client({});
   const endpoint = originOf(await config.serviceConfiguredEndpoint?.());
+  const region = await regionOf(config, endpoint !== null);
+  const proxy = await proxyOptions(new URL(endpoint ?? `https://${bucket}.s3.${region}.amazonaws.com`));
+  // The client passes this on to its sources of credentials, which would otherwise read a profile's files only once.
+  const ofCredentials = { ignoreCache: true };
   const client = new sdk.S3Client({
-    region: await regionOf(config, endpoint !== null),
+    ...ofCredentials,
+    region,
     followRegionRedirects: true,
     // Few other servers have a host name for each bucket.
-    forcePathStyle: endpoint !== null,
+    forcePathStyle: endpoint !== null && process.env['AWS_S3_FORCE_PATH_STYLE'] !== 'false',
     // Several servers refuse the checksums that the client sends by default.
     requestChecksumCalculation: 'WHEN_REQUIRED',
     responseChecksumValidation: 'WHEN_REQUIRED',
-    requestHandler: { connectionTimeout: silenceMs, socketTimeout: silenceMs },
+    requestHandler: { connectionTimeout: silenceMs, socketTimeout: silenceMs, ...proxy },
   });
   return { sdk, client, endpoint };
 }

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import { Readable } from 'node:stream';
 import type { ArchiveTarget, StoredObject } from '../target.js';
 import { checkedFolder, checkedName, isNamePart } from './object-names.js';
 import { parseS3Address, type S3Address } from './s3-address.js';
@@ -9,8 +10,12 @@ import { credentialsFailure, isTransient, nameOf, s3Failure, statusOf } from './
 const SILENCE_MS = 20_000;
 /** The client tries a request three times, so a call gets the time of four silences, besides the time for its bytes. */
 const SILENCES_PER_CALL = 4;
-/** 64 KB a second. The bound ends a transfer that trickles, and is therefore never silent. */
+/** 64 KB a second. The bound ends a download that trickles, and is therefore never silent. */
 const BYTES_PER_MS_MIN = 64;
+/** Node.js sees no progress within one TLS write, and would take a slow upload in one piece for silence. */
+const PIECE_BYTES = 16 * 1024;
+/** The statuses with which servers refuse keys that have expired or were replaced. */
+const REFUSING_KEYS: ReadonlySet<number> = new Set([400, 401, 403]);
 /** The client repeats requests, but not a download that breaks off. */
 const DOWNLOADS_MAX = 3;
 /** The most keys that S3 deletes in one request. */
@@ -47,16 +52,24 @@ export class S3Target implements ArchiveTarget {
 
   static async open(address: string, silenceMs = SILENCE_MS): Promise<S3Target> {
     const location = parseS3Address(address);
-    return new S3Target(location, await connectToS3(silenceMs), silenceMs);
+    return new S3Target(location, await connectToS3(location.bucket, silenceMs), silenceMs);
   }
 
   async put(name: string, content: Uint8Array): Promise<void> {
     const { client, sdk } = this.#connection;
-    // Every server knows Content-MD5, and a bucket with Object Lock requires a checksum.
-    const ContentMD5 = createHash('md5').update(content).digest('base64');
-    const command = new sdk.PutObjectCommand({ ...this.#object(name), Body: content, ContentMD5 });
+    // Every server knows Content-MD5, and a bucket with Object Lock requires a checksum. Only AWS' directory buckets refuse it.
+    const isDirectoryBucket = this.#location.bucket.endsWith('--x-s3');
+    const ContentMD5 = isDirectoryBucket ? undefined : createHash('md5').update(content).digest('base64');
     await this.#call(name, 'written', async (call) => {
-      call.allow(content.length);
+      const command = new sdk.PutObjectCommand({ ...this.#object(name), Body: content, ContentMD5 });
+      // This step follows the signature, and runs for each attempt. With a stream as its Body, the client would not retry.
+      command.middlewareStack.add(
+        (next) => (args) => {
+          const request = { ...(args.request as object), body: Readable.from(piecesOf(content, call)) };
+          return next({ ...args, request });
+        },
+        { step: 'deserialize', priority: 'low' },
+      );
       const { ETag } = await client.send(command, call.options);
       // A web server at a mistyped endpoint may answer 200 to everything.
       if (ETag === undefined) throw new Error(NOT_S3);
@@ -169,7 +182,7 @@ export class S3Target implements ArchiveTarget {
     allow(0);
     try {
       if (this.#isClosed) throw new Error('the target was closed');
-      const done = this.#noteSecrets().then(() => work({ options: { abortSignal: signal }, allow }));
+      const done = this.#withKeys(() => work({ options: { abortSignal: signal }, allow }));
       return await Promise.race([aborted, done]);
     } catch (error) {
       const { endpoint } = this.#connection;
@@ -181,15 +194,36 @@ export class S3Target implements ArchiveTarget {
     }
   }
 
-  /** Fetches the credentials, which the client caches, so that errors can mask them. */
-  async #noteSecrets(): Promise<void> {
+  /** After a refusal, reads the credentials again, and repeats the work if they were renewed. */
+  async #withKeys<Result>(work: () => Promise<Result>): Promise<Result> {
+    const used = await this.#fetchKeys(false);
     try {
-      const { accessKeyId, secretAccessKey, sessionToken = '' } = await this.#connection.client.config.credentials();
+      return await work();
+    } catch (error) {
+      if (!REFUSING_KEYS.has(statusOf(error)) || (await this.#fetchKeys(true)) === used) throw error;
+      return await work();
+    }
+  }
+
+  /** Fetches the credentials, which the client caches, and notes them so that errors can mask them. Returns them as one text. */
+  async #fetchKeys(forceRefresh: boolean): Promise<string> {
+    try {
+      const { config } = this.#connection.client;
+      const { accessKeyId, secretAccessKey, sessionToken = '' } = await config.credentials({ forceRefresh });
       const secrets = new Set([sessionToken, secretAccessKey, accessKeyId, ...this.#secrets]);
       this.#secrets = [...secrets].filter((secret) => secret !== '').slice(0, SECRETS_MAX);
+      return [accessKeyId, secretAccessKey, sessionToken].join();
     } catch (error) {
       throw credentialsFailure(error);
     }
+  }
+}
+
+/** Each piece restarts the deadline, so an upload may take as long as it moves. */
+function* piecesOf(content: Uint8Array, call: Call): Generator<Uint8Array, void, undefined> {
+  for (let at = 0; at < content.length; at += PIECE_BYTES) {
+    call.allow(PIECE_BYTES);
+    yield content.subarray(at, at + PIECE_BYTES);
   }
 }
 

@@ -1,16 +1,16 @@
 import { Buffer } from 'node:buffer';
 import { execFile } from 'node:child_process';
 import { once } from 'node:events';
-import { cpSync, readFileSync } from 'node:fs';
-import { createServer, type IncomingMessage, type ServerResponse } from 'node:http';
-import type { AddressInfo } from 'node:net';
+import { cpSync, readFileSync, writeFileSync } from 'node:fs';
+import { ClientRequest, createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
+import type { AddressInfo, Socket } from 'node:net';
 import { join } from 'node:path';
 import { fileURLToPath } from 'node:url';
 import { inspect, promisify } from 'node:util';
 import t, { type Test } from 'tap';
 import { S3Target } from '../../../../src/transfer/archive/targets/s3-target.js';
 import { openTarget } from '../../../../src/transfer/archive/targets/targets.js';
-import { exactly } from '../../../fixtures/patterns.js';
+import { containing, exactly } from '../../../fixtures/patterns.js';
 import { s3Environment, SECRET_KEY, useS3Environment, type Environment } from '../../../fixtures/s3-server.js';
 import { testDirectory } from '../../../fixtures/test-directory.js';
 import { listing, opened, textOf } from './contract.js';
@@ -21,6 +21,7 @@ const CONTENT = Buffer.from('x');
 const SOURCES = fileURLToPath(new URL('../../../../src', import.meta.url));
 
 interface Fake {
+  readonly server: Server;
   readonly requests: IncomingMessage[];
   readonly environment: Environment;
 }
@@ -39,7 +40,7 @@ async function fakeServer(
   t.teardown(() => server.close().closeAllConnections());
   const environment = { ...s3Environment((server.address() as AddressInfo).port), AWS_MAX_ATTEMPTS: '1' };
   useS3Environment(environment);
-  return { requests, environment };
+  return { server, requests, environment };
 }
 
 function refuse(response: ServerResponse, status: number, code: string, message = 'No'): void {
@@ -99,6 +100,68 @@ t.test('the region, the endpoint and the keys may come from a profile', async (t
     requests.map(({ headers }) => /Credential=ann\/\d+\/([^/]+)/.exec(headers.authorization ?? '')?.[1]),
     ['eu-north-1', 'garage', 'auto'],
   );
+});
+
+t.test('keys that were renewed in their file are read after a refusal', async (t) => {
+  let valid = '';
+  const { environment, requests } = await fakeServer(t, (response, { headers }) =>
+    headers.authorization?.includes(`=${valid}/`) === true ? accept(response) : refuse(response, 400, 'ExpiredToken'),
+  );
+  const file = join(testDirectory(t), 'credentials');
+  const issue = (id: string): void =>
+    writeFileSync(file, `[default]\naws_access_key_id=${(valid = id)}\naws_secret_access_key=b\n`);
+  issue('monday');
+  useS3Environment({ ...environment, AWS_SHARED_CREDENTIALS_FILE: file, AWS_ACCESS_KEY_ID: undefined });
+  const target = await opened(t, ADDRESS);
+  await target.put('log/1', CONTENT);
+  issue('tuesday');
+  await target.put('log/2', CONTENT);
+  await target.put('log/3', CONTENT);
+  valid = 'wednesday';
+  await t.rejects(target.put('log/4', CONTENT), { message: /ExpiredToken/ });
+  t.strictSame(
+    requests.map(({ headers }) => /Credential=(\w+)/.exec(headers.authorization ?? '')?.[1]),
+    ['monday', 'monday', 'tuesday', 'tuesday', 'tuesday'],
+  );
+});
+
+t.test('an upload is written in pieces, and whole in each attempt', async (t) => {
+  let failures = 1;
+  const { environment, requests } = await fakeServer(t, (response) =>
+    failures-- > 0 ? refuse(response, 503, 'SlowDown') : accept(response),
+  );
+  useS3Environment({ ...environment, AWS_MAX_ATTEMPTS: '2' });
+  const writes = t.capture(ClientRequest.prototype, 'write', Reflect.get(ClientRequest.prototype, 'write'));
+  await (await opened(t, ADDRESS)).put('log/1', Buffer.alloc(40_000));
+  const pieces = [16_384, 16_384, 7232];
+  t.strictSame(
+    writes().map(({ args }) => (args[0] as Uint8Array).length),
+    [...pieces, ...pieces],
+  );
+  t.equal(requests[1]?.headers['content-length'], '40000');
+});
+
+t.test('a proxy carries the requests, unless NO_PROXY lists the server', async (t) => {
+  const direct = await fakeServer(t, accept);
+  const proxy = await fakeServer(t, accept);
+  const tunnels: (string | undefined)[] = [];
+  proxy.server.on('connect', ({ url }: IncomingMessage, socket: Socket) => {
+    tunnels.push(url);
+    socket.end('HTTP/1.1 403 Forbidden\r\n\r\n');
+  });
+  t.teardown(() => ['http_proxy', 'https_proxy'].forEach((name) => delete process.env[name]));
+  const [url, endpoint = ''] = [proxy, direct].map(({ environment }) => environment['AWS_ENDPOINT_URL']);
+  const put = async (more: Environment): Promise<void> => {
+    useS3Environment({ ...direct.environment, http_proxy: url, https_proxy: url, no_proxy: '', ...more });
+    await (await opened(t, ADDRESS)).put('log/1', CONTENT);
+  };
+  await put({ no_proxy: '7.0.0.1, 127.0.0.1:1' });
+  t.matchStrict(proxy.requests[0]?.url, containing(`${endpoint}/bucket/shop/log/1`));
+  await put({ no_proxy: 'other, 127.0.0.1' });
+  t.strictSame([proxy.requests.length, direct.requests.length], [1, 1]);
+  await t.rejects(put({ AWS_ENDPOINT_URL: endpoint.replace('http', 'https') }), { message: /HTTP 403/ });
+  t.strictSame(tunnels, [endpoint.slice('http://'.length)]);
+  await t.rejects(put({ http_proxy: 'socks5://a:hunter2@127.0.0.1' }), { message: /^HTTP_PROXY(?!.*hunter2)/ });
 });
 
 t.test('missing credentials are an error that quotes no credential_process', async (t) => {
