@@ -27,8 +27,11 @@ t.test('the table ends with this build, and the compatibility tests cover every 
   );
 });
 
-t.test('docs/upgrading.md lists the same releases', async (t) => {
-  const page = readFileSync(new URL('../../../../docs/upgrading.md', import.meta.url), 'utf8').replaceAll(/ +/g, ' ');
+t.test('src/storage/FORMAT.md lists the same releases', async (t) => {
+  const page = readFileSync(new URL('../../../../src/storage/FORMAT.md', import.meta.url), 'utf8').replaceAll(
+    / +/g,
+    ' ',
+  );
   for (const { commit, formats, level, name, protocol } of RELEASES) {
     const { backup, checkpoint, identity, log, manifest } = formats;
     const numbers = [identity, log, checkpoint, manifest, backup].map((format) => (format === 0 ? 'none' : format));
