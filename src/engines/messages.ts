@@ -204,6 +204,7 @@ export interface RebuildResponse {
   readonly ballot: Term;
   /** The rejoin floor; index 0 unless one was asked for and a quorum has confirmed the sender's leadership. */
   readonly index: LogIndex;
+  /** The term of the floor. For a survey of a `raft` group: the sender's current term. */
   readonly term: Term;
   /** The group's initial membership, encoded; without voters if the log records the members. */
   readonly founders: Uint8Array;

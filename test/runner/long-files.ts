@@ -114,6 +114,8 @@ export const LONG_FILES: readonly string[] = [
   'compat/collections',
   'compat/effects',
   'compat/locks',
+  'compat/pinned/level-0',
+  'compat/pinned/unfinished-import',
   'compat/recovered',
   'compat/script-order',
   'compat/sorted-sets',

@@ -27,6 +27,7 @@ import { ClusterAdmission } from './admission/admission.js';
 import { readAdmitted } from './admission/claims.js';
 import { History } from './admission/history.js';
 import { FirstKeyspace } from './legacy/first-keyspace.js';
+import { LateSystemGroup } from './legacy/late-system-group.js';
 import { ClusterLevel } from './metadata/cluster-level.js';
 import { Floors } from './metadata/floors.js';
 import { Roster } from './members/roster.js';
@@ -242,6 +243,17 @@ export class ControlPlane {
     });
   }
 
+  #createLateSystem(system: RaftMember): LateSystemGroup {
+    return new LateSystemGroup({
+      ...this.#options,
+      system,
+      firstKeyspace: this.#firstKeyspace,
+      level: () => this.level.current,
+      isRebuilding: () => this.repair.isRebuilding(SYSTEM_GROUP),
+      send: (message) => this.#loop.send(SYSTEM_GROUP, message),
+    });
+  }
+
   #createAccounts(): Accounts {
     const { hasSystemGroup = false, prng, topology } = this.#options;
     const leaderlessBytes = (keyspace: string): number =>
@@ -303,6 +315,7 @@ export class ControlPlane {
       level: this.level,
       repair: this.repair,
       system: this.system,
+      lateSystem: this.system && this.#createLateSystem(this.system.member),
       addressGuard: this.addressGuard,
       leadership: this.#leadership,
       sizeReports: this.#sizeReports,

@@ -5,6 +5,7 @@ import { SIZES_GROUP, type SizeReports } from '../accounts/size-reports.js';
 import type { AnyMember } from '../groups/any-member.js';
 import { HEALTH_GROUP, type PeerHealth } from '../peer-health.js';
 import { NUMBERS_GROUP, type KeptNumbers } from './catalog/kept-numbers.js';
+import type { LateSystemGroup } from './legacy/late-system-group.js';
 import type { AddressChangeGuard } from './members/addresses/change-guard.js';
 import type { AddressRecords } from './members/addresses/records.js';
 import type { ClusterAdmission } from './admission/admission.js';
@@ -26,6 +27,8 @@ export interface TaskParts extends SlowLeaderParts {
   readonly sizeReports: SizeReports;
   readonly repair: Repair;
   readonly system: SystemGroup | null;
+  /** Null without a system group. */
+  readonly lateSystem: LateSystemGroup | null;
   /** Null for a replica that exchanges no addresses. */
   readonly addressGuard: AddressChangeGuard | null;
   readonly addressRecords: AddressRecords;
@@ -94,6 +97,14 @@ export function controlTasks(parts: TaskParts): readonly ControlTask[] {
       messages: ['rebuildRequest', 'rebuildResponse'],
       onMessage: (_from, _name, message) => isRebuildMessage(message) && addressGuard?.onMessage(message) === true,
       onLinkChanged: (peer) => addressGuard?.onLinkChanged(peer),
+    },
+    {
+      name: 'late system group',
+      everyMs: 250,
+      tick: () => parts.lateSystem?.check(),
+      messages: ['rebuildResponse'],
+      onMessage: (_from, _name, message) =>
+        message.type === 'rebuildResponse' && parts.lateSystem?.onResponse(message) === true,
     },
     {
       name: 'repair',

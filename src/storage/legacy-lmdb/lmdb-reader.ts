@@ -35,7 +35,7 @@ export interface LmdbCheckpoint {
   readonly fileBytes: number;
   readonly liveBytes: number;
   /** All pairs in key order. */
-  pairs(): Iterable<Pair>;
+  readonly pairs: () => Iterable<Pair>;
 }
 
 /** Lends the checkpoint at `path` to `use`. Rejects with checkpoint_corrupt if the file is damaged, also from `pairs`. */

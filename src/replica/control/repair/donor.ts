@@ -84,7 +84,10 @@ export class Donor {
     });
   }
 
-  /** Answers a peer that would delete its damaged files for room. A copy that is not scrubbed is not vouched for. */
+  /**
+   * Answers a peer that would delete its damaged files for room, or begin the system group (legacy/late-system-group.ts). A copy
+   * that is not scrubbed is not vouched for.
+   */
   onSurvey(member: AnyMember, request: RebuildRequest): void {
     const { group } = member;
     const isSound = this.#options.isSound(group);
@@ -96,9 +99,10 @@ export class Donor {
       isSound,
       isVerified: isSound && this.#isVerified(member, request, false),
       bytes: isSound ? this.#options.storedBytes(group) : 0,
-      founders: membershipCodec.encode(UNKNOWN_MEMBERSHIP),
+      founders: membershipCodec.encode(member.engine === 'raft' ? member.founders : UNKNOWN_MEMBERSHIP),
       vector: [],
       ...NO_FLOOR,
+      ...(member.engine === 'raft' && { term: member.raft.term }),
     });
   }
 

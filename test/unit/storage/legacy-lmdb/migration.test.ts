@@ -65,7 +65,7 @@ t.test('a start copies each LMDB file into runs, also below those that 0.9 has w
   );
   writeFileSync(join(checkpointDir(dir, WAITING), 'notes'), 'of an operator');
   const migrated: unknown[] = [];
-  const storage = await open(t, dir, { logger: (event, { group }) => void migrated.push(`${event} ${group}`) });
+  const storage = await open(t, dir, { logger: (event, { group }) => void migrated.push(`${event} ${String(group)}`) });
   t.strictSame(
     migrated,
     [EMPTY, HALF, WAITING].map((group) => `checkpoint_migrated ${group}`),
