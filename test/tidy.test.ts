@@ -230,7 +230,7 @@ t.test('only the upgrade page names an older release or a feature level', async 
     const words = prose(page).replaceAll(/`[^`]*`|\]\([^)]*\)|upper bounds, in seconds.*/g, '');
     return words.replaceAll(/\s+/g, ' ').match(mention) ?? [];
   };
-  for (const known of ['0.4', 'level 4']) t.ok(mentionsIn('docs/upgrading.md').includes(known), `${known} is found`);
+  for (const known of ['0.4', '0.9']) t.ok(mentionsIn('docs/upgrading.md').includes(known), `${known} is found`);
   for (const page of pages.filter((path) => path.startsWith('docs/') && path !== 'docs/upgrading.md')) {
     t.strictSame(mentionsIn(page), [], page);
   }
