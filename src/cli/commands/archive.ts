@@ -116,6 +116,7 @@ async function verify(target: ArchiveTarget, found: Survey, command: Command): P
   try {
     const { contents, damage } = await verifyArchive(target, found, progress);
     progress.end();
+    for (const name of found.strays ?? []) progress.line(`warning: no archiver has written ${name}, which is ignored`);
     print(command, await overviewOf(target, { contents, damage }, true));
     if (damage.length > 0)
       throw new KvorumError('archive_damaged', `${target.address} has damaged or missing objects: ${damage.length}`);

@@ -3,7 +3,7 @@ import { objectsOf } from './blobs.js';
 import { blobOf, type ArchiveRecord, type Contents } from './contents.js';
 import { newestRecords } from './coverage.js';
 import { BLOBS, originOf, SEGMENTS } from './names.js';
-import { segmentsBetween } from './segments.js';
+import { isDamage, readSegment, segmentsBetween } from './segments.js';
 import type { ArchiveTarget } from './target.js';
 import type { Tenure } from './tenure.js';
 import type { ArchiveWriter } from './writer.js';
@@ -22,9 +22,10 @@ export interface Losses {
   readonly isOvertaken: boolean;
 }
 
+/** The objects of a folder, without the cold ones, which no restore can read. */
 export async function namesIn(target: ArchiveTarget, folder: string): Promise<ReadonlySet<string>> {
   const names = new Set<string>();
-  for await (const { name } of target.list(folder)) names.add(name);
+  for await (const { isCold, name } of target.list(folder)) if (isCold !== true) names.add(name);
   return names;
 }
 
@@ -32,11 +33,22 @@ export async function namesIn(target: ArchiveTarget, folder: string): Promise<Re
  * True if readers would follow another writer's segment instead of the last one of `contents`. That happens when a lost mount
  * returns with an older and longer archive.
  */
-export function isOvertaken({ segments }: Contents, names: Iterable<string>): boolean {
+export async function isOvertaken(
+  target: ArchiveTarget,
+  { segments }: Contents,
+  names: Iterable<string>,
+): Promise<boolean> {
   const { last = 0, writer } = segments.at(-1) ?? {};
-  return [...names]
-    .map(originOf)
-    .some((origin) => origin !== null && origin.sequence >= last && origin.writer !== writer);
+  for (const name of names) {
+    const origin = originOf(name);
+    if (origin === null || origin.sequence < last || origin.writer === writer) continue;
+    // Readers pass over a stray file, and so does this check.
+    const rival = await readSegment(target, name).catch((error: Error) =>
+      isDamage(error) ? null : Promise.reject(error),
+    );
+    if (rival !== null) return true;
+  }
+  return false;
 }
 
 /** Compares the target's listing with the stored contents: the blobs each time, and a long log less often. */
@@ -69,7 +81,12 @@ class Audit {
     const example = parts[0] ?? segments.at(-1);
     if (example === undefined) return null;
     const records = newest.filter((record) => missingParts(record).length > 0 || lacksEntries(record));
-    return { example, records, lastSequence: sequences.at(-1) ?? 0, isOvertaken: isOvertaken(contents, listed) };
+    return {
+      example,
+      records,
+      lastSequence: sequences.at(-1) ?? 0,
+      isOvertaken: await isOvertaken(this.#target, contents, listed),
+    };
   }
 }
 

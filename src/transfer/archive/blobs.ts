@@ -1,6 +1,6 @@
 /** A blob is a sequence of chunks of any total size, stored as numbered objects, so that no target needs multipart uploads. */
 import { Buffer } from 'node:buffer';
-import { readObject, sealObject } from './objects.js';
+import { decoded, readObject, sealObject } from './objects.js';
 import type { ArchiveTarget } from './target.js';
 
 export interface Blob {
@@ -53,7 +53,7 @@ export async function* readBlob(target: ArchiveTarget, blob: Blob): AsyncGenerat
   for (const reading of readAhead(objectsOf(blob), (name) => readObject(target, name))) {
     const content = await reading.result;
     for (let at = 0; at < content.length;) {
-      const end = at + LENGTH_BYTES + content.readUInt32LE(at);
+      const end = at + LENGTH_BYTES + decoded(target, reading.name, () => content.readUInt32LE(at));
       yield content.subarray(at + LENGTH_BYTES, end);
       at = end;
     }

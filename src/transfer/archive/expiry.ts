@@ -28,8 +28,8 @@ export async function keepExpiring(options: ExpiryOptions): Promise<void> {
     const { neededBlobs, stored } = writer;
     const first = stored?.segments[0]?.first ?? 0;
     if (stored === null || first <= swept || !isClaimed()) continue;
-    const listed = await tenure.retry('listing the archive', () => namesIn(target, SEGMENTS));
-    if (isOvertaken(stored, listed) || !isClaimed()) continue;
+    const hasRival = async (): Promise<boolean> => await isOvertaken(target, stored, await namesIn(target, SEGMENTS));
+    if ((await tenure.retry('listing the archive', hasRival)) || !isClaimed()) continue;
     await tenure.retry('deleting old objects', () => sweep(target, first, neededBlobs));
     swept = first;
   }

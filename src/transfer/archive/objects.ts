@@ -4,13 +4,12 @@ import { crc32 } from 'node:zlib';
 import { KvorumError } from '../../base/errors/error.js';
 import { compressWell, uncompress } from '../../base/snappy/index.js';
 import type { ArchiveTarget } from './target.js';
+import { damagedObject, OBJECT_BYTES_MAX } from './unreadable.js';
 
 const VERSION = 1;
 const MAGIC = Buffer.from(`KVORUM-ARCHIVE ${VERSION}\n`, 'latin1');
 /** The checksum and the compression follow the magic. */
 const HEADER_BYTES = MAGIC.length + 5;
-/** Above any object that an archiver writes, and a bound on what a wrong length can allocate. */
-const CONTENT_BYTES_MAX = 1024 * 1024 * 1024;
 
 /** The checksum begins with the name, so that an object in the place of another one counts as damaged. */
 export function sealObject(name: string, parts: readonly Uint8Array[]): Buffer {
@@ -21,9 +20,13 @@ export function sealObject(name: string, parts: readonly Uint8Array[]): Buffer {
   return object;
 }
 
-/** `what` continues the sentence "The object … of the archive". */
-export function damagedObject({ address }: Pick<ArchiveTarget, 'address'>, name: string, what: string): KvorumError {
-  return new KvorumError('archive_damaged', `The object ${name} of ${address} ${what}`, { extra: { object: name } });
+/** Runs a decoder on the content of an object. Its checksum is right, so an error means that another program has written it. */
+export function decoded<Result>(target: Pick<ArchiveTarget, 'address'>, name: string, decode: () => Result): Result {
+  try {
+    return decode();
+  } catch {
+    throw damagedObject(target, name, 'is malformed');
+  }
 }
 
 /** Reads and checks an object. Rejects with `archive_damaged` if it is missing or damaged, and with the target's errors. */
@@ -41,6 +44,6 @@ export async function readObject(target: ArchiveTarget, name: string): Promise<B
     throw new KvorumError('unsupported_operation', detail);
   }
   if (object[HEADER_BYTES - 1] === 0) return object.subarray(HEADER_BYTES);
-  const content = uncompress(object.subarray(HEADER_BYTES), CONTENT_BYTES_MAX);
+  const content = decoded(target, name, () => uncompress(object.subarray(HEADER_BYTES), OBJECT_BYTES_MAX));
   return Buffer.from(content.buffer, content.byteOffset, content.length);
 }

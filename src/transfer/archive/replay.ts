@@ -7,6 +7,7 @@ import type { BackupItem } from '../backup/format/items.js';
 import { assertDefined } from '../../base/assert.js';
 import type { GroupId } from '../../base/brand.js';
 import { KvorumError } from '../../base/errors/error.js';
+import { DecodeError } from '../../kv/decode-error.js';
 import { framesOf } from '../../replica/backup-frames.js';
 import type { CopiedCollection, StateCopy } from '../../replica/group-admin.js';
 import { copyOfOrdered } from '../../replica/groups/common/state-copy.js';
@@ -17,9 +18,11 @@ import { VERSION } from '../../version.js';
 import { readAhead, readBlob } from './blobs.js';
 import { recordsOf, type CatalogDocument, type CatalogVersion, type Chain, type Contents } from './contents.js';
 import type { Choice } from './coverage.js';
+import { decoded } from './objects.js';
 import { firstNeeded } from './retention.js';
 import { batchesOf, isDamage, readSegment, segmentsBetween, type Block } from './segments.js';
 import type { ArchiveTarget } from './target.js';
+import { damagedObject } from './unreadable.js';
 
 export interface ReplayOptions {
   readonly target: ArchiveTarget;
@@ -86,7 +89,10 @@ export class ReplayedPartition {
   }
 }
 
-async function install(chain: Chain, { newStore, onProgress, target }: ReplayOptions): Promise<ReplayedPartition> {
+export async function install(
+  chain: Chain,
+  { newStore, onProgress, target }: ReplayOptions,
+): Promise<ReplayedPartition> {
   const store = newStore();
   const sink = store.openInstall();
   try {
@@ -121,7 +127,7 @@ export async function replayChains(
     damage ??
     new KvorumError('archive_damaged', `${target.address} lacks entries of ${place.keyspace}/${place.partition}`);
   const names = all.every(isOver) ? [] : segmentsBetween(contents, firstNeeded(chains), last);
-  for (const { result } of readAhead(names, (name) => readSegment(target, name))) {
+  for (const { name, result } of readAhead(names, (name) => readSegment(target, name))) {
     const segment = await result.catch((error: unknown) => {
       if (!isDamage(error)) throw error;
       damage = error;
@@ -131,7 +137,7 @@ export async function replayChains(
       // A chain that a survey has cut ends before its later blocks.
       if (partition === undefined || isOver(partition)) continue;
       if (block.after !== partition.index) throw incomplete(partition);
-      await applyBlock(partition, block, atMs, all);
+      await applyBlock(partition, block, atMs, all).catch(malformed(target, name));
       onProgress?.(block.batches.length);
     }
     for (const record of segment?.records ?? []) {
@@ -146,10 +152,18 @@ export async function replayChains(
   return all;
 }
 
+/** Reports a batch that cannot be decoded as damage of its segment. */
+export function malformed(target: ArchiveTarget, name: string): (error: unknown) => never {
+  return (error) => {
+    const causes = [error, (error as Error).cause];
+    throw causes.some((each) => each instanceof DecodeError) ? damagedObject(target, name, 'is malformed') : error;
+  };
+}
+
 /** The bytes after which the memory of all partitions is added up again. */
 const CHECKED_BYTES = 256 * 1024;
 
-async function applyBlock(
+export async function applyBlock(
   partition: ReplayedPartition,
   block: Block,
   atMs: number,
@@ -177,7 +191,7 @@ async function flushIfFull(all: readonly ReplayedPartition[]): Promise<void> {
 async function readCatalog(target: ArchiveTarget, { blob }: CatalogVersion): Promise<CatalogDocument> {
   const chunks: Buffer[] = [];
   for await (const chunk of readBlob(target, blob)) chunks.push(chunk);
-  return JSON.parse(Buffer.concat(chunks).toString()) as CatalogDocument;
+  return decoded(target, `${blob.name}.0`, () => JSON.parse(Buffer.concat(chunks).toString()) as CatalogDocument);
 }
 
 export interface BackupOptions extends ReplayOptions {

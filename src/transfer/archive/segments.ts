@@ -1,12 +1,13 @@
 /** A segment holds the changes to an archive's contents, and the new entries of all partitions (FORMAT.md). */
 import { Buffer } from 'node:buffer';
+import { assert } from '../../base/assert.js';
 import { isKvorumError, type KvorumError } from '../../base/errors/error.js';
 import { ByteReader } from '../../kv/byte-reader.js';
 import { ByteWriter } from '../../kv/byte-writer.js';
 import { lengthOf } from './blobs.js';
-import { withSegment, type ArchiveRecord, type Contents, type SegmentRange, type Summary } from './contents.js';
+import { blobOf, withSegment, type ArchiveRecord, type Contents, type SegmentRange, type Summary } from './contents.js';
 import { originOf, segmentName, SEGMENTS, type Origin } from './names.js';
-import { readObject, sealObject } from './objects.js';
+import { decoded, readObject, sealObject } from './objects.js';
 import type { LoggedBatch } from './source.js';
 import type { ArchiveTarget } from './target.js';
 
@@ -71,6 +72,13 @@ export function sealSegment(name: string, { blocks, ...head }: Segment): Buffer 
 /** Rejects like `readObject`. */
 export async function readSegment(target: ArchiveTarget, name: string): Promise<Segment> {
   const content = await readObject(target, name);
+  return decoded(target, name, () => decodeSegment(content, originOf(name)?.sequence ?? 0));
+}
+
+/** With parts of 8 MiB, a snapshot of 8 TiB. */
+const BLOB_OBJECTS_MAX = 2 ** 20;
+
+function decodeSegment(content: Buffer, sequence: number): Segment {
   let at = 4 + content.readUInt32LE(0);
   const head = JSON.parse(content.toString('utf8', 4, at)) as StoredHead;
   const blocks = head.blocks.map(([chain, after, last, bytes]) => ({
@@ -79,6 +87,11 @@ export async function readSegment(target: ArchiveTarget, name: string): Promise<
     last,
     batches: content.subarray(at, (at += bytes)),
   }));
+  // Readers enumerate the objects that these numbers name.
+  const isPlausible =
+    head.records.every((record) => (blobOf(record)?.objects ?? 0) <= BLOB_OBJECTS_MAX) &&
+    (head.segments ?? []).every(([, first, last]) => first > 0 && last <= sequence);
+  assert(isPlausible && at === content.length && head.summary.catalogMs >= 0, 'a segment is consistent');
   return { ...head, segments: head.segments?.map(([writer, first, last]) => ({ writer, first, last })), blocks };
 }
 
@@ -104,6 +117,25 @@ export interface OpenedArchive {
   readonly damage: readonly KvorumError[];
   /** The highest number of any segment in the target; 0 if it has none. */
   readonly lastSequence: number;
+  /** The files that are named like later segments, and that no archiver has written. */
+  readonly strays: readonly string[];
+}
+
+/** More segments than this are not lost in a row at the end of a log, while a damaged one after them is left. */
+const LOST_IN_A_ROW_MAX = 1000;
+
+/** Selects the unreadable segments that do not continue the log: by their numbers, or by a writer of the `intact` ones. */
+function straysAmong(unreadable: readonly Origin[], intact: readonly Origin[]): readonly Origin[] {
+  const writers = new Set(intact.map(({ writer }) => writer));
+  let last = intact.reduce((highest, { sequence }) => Math.max(highest, sequence), 0);
+  return unreadable
+    .toSorted((one, other) => one.sequence - other.sequence)
+    .filter(({ sequence, writer }) => {
+      if (sequence > last + (writers.has(writer) ? LOST_IN_A_ROW_MAX : 1)) return true;
+      last = Math.max(last, sequence);
+      writers.add(writer);
+      return false;
+    });
 }
 
 /**
@@ -117,29 +149,34 @@ export async function openArchive(target: ArchiveTarget): Promise<OpenedArchive>
     if (origin !== null) listed.push(origin);
   }
   listed.sort((one, other) => other.sequence - one.sequence || (one.writer < other.writer ? -1 : 1));
-  const lastSequence = listed[0]?.sequence ?? 0;
-  const damage: KvorumError[] = [];
+  const unreadable = new Map<Origin, KvorumError>();
   const tried = new Set<string>();
-  let hasIntact = false;
+  const intact: Origin[] = [];
+  const opened = (contents: Contents | null): OpenedArchive => {
+    const strays = contents === null ? [] : straysAmong([...unreadable.keys()], intact);
+    for (const stray of strays) unreadable.delete(stray);
+    const lastSequence = listed.find((origin) => !strays.includes(origin))?.sequence ?? 0;
+    return { contents, damage: [...unreadable.values()], lastSequence, strays: strays.map(segmentName) };
+  };
   for (const newest of listed) {
     const heads: (readonly [Origin, SegmentHead])[] = [];
-    try {
-      for (let origin: Origin | null = newest; origin !== null && !tried.has(segmentName(origin));) {
-        tried.add(segmentName(origin));
+    for (let origin: Origin | null = newest; origin !== null && !tried.has(segmentName(origin));) {
+      tried.add(segmentName(origin));
+      try {
         const { blocks: _blocks, ...head }: Segment = await readSegment(target, segmentName(origin));
         heads.unshift([origin, head]);
-        hasIntact = true;
-        if (head.segments !== undefined) return { contents: contentsOf(head, heads), damage, lastSequence };
+        intact.push(origin);
+        if (head.segments !== undefined) return opened(contentsOf(head, heads));
         origin = originOf(head.previous ?? '');
+      } catch (error) {
+        if (!isDamage(error)) throw error;
+        unreadable.set(origin as Origin, error);
       }
-    } catch (error) {
-      if (!isDamage(error)) throw error;
-      damage.push(error);
     }
   }
-  const cause = damage.at(-1);
-  if (hasIntact && cause !== undefined) throw cause;
-  return { contents: null, damage, lastSequence };
+  const cause = [...unreadable.values()].at(-1);
+  if (intact.length > 0 && cause !== undefined) throw cause;
+  return opened(null);
 }
 
 /** Applies the heads, which begin with the `full` one. */

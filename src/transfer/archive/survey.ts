@@ -4,14 +4,43 @@ import { namesIn } from './audit.js';
 import { objectsOf, readAhead, type Blob } from './blobs.js';
 import { blobOf, recordsOf, type Chain, type Contents } from './contents.js';
 import { originOf, segmentName, SEGMENTS } from './names.js';
-import { damagedObject, readObject } from './objects.js';
-import { isDamage, readSegment, segmentsBetween } from './segments.js';
+import { readObject } from './objects.js';
+import { isDamage, openArchive, readSegment, segmentsBetween } from './segments.js';
 import type { ArchiveTarget } from './target.js';
+import { damagedObject } from './unreadable.js';
 
 export interface Survey {
   /** The contents without the records of damaged blobs, and with each chain cut before its first lost entry. */
   readonly contents: Contents;
   readonly damage: readonly KvorumError[];
+  /** See `OpenedArchive`. */
+  readonly strays?: readonly string[];
+}
+
+/** The most missing segments in a row that are named one by one. */
+const NAMED_IN_A_ROW_MAX = 1000;
+
+/** Leaves out what retention has deleted since the contents were read, so that it does not pass for damage. */
+export async function withoutExpired(target: ArchiveTarget, survey: Survey): Promise<Survey> {
+  if (survey.damage.length === 0) return survey;
+  const now = await openArchive(target).catch((error: Error) => (isDamage(error) ? null : Promise.reject(error)));
+  const present = now?.contents ?? null;
+  const first = present?.segments[0]?.first ?? 0;
+  const { records, segments, summary } = survey.contents;
+  if (present === null || first <= (segments[0]?.first ?? Infinity)) return survey;
+  const blobs = new Set([...present.records.values()].map((record) => blobOf(record)?.name));
+  const isExpired = ({ extra }: KvorumError): boolean => {
+    const name = String(extra?.['object']);
+    return (originOf(name)?.sequence ?? Infinity) < first && !blobs.has(name.replace(/\.\d+$/, ''));
+  };
+  const contents = {
+    summary: { ...summary, fromMs: Math.max(summary.fromMs, present.summary.fromMs) },
+    records: new Map([...records].filter(([id]) => present.records.has(id))),
+    segments: segments.flatMap((range) =>
+      range.last < first ? [] : { ...range, first: Math.max(range.first, first) },
+    ),
+  };
+  return { contents, damage: survey.damage.filter((error) => !isExpired(error)) };
 }
 
 /** The names of the objects that the contents refer to. */
@@ -62,7 +91,7 @@ export async function surveyArchive(
     if (record === null) records.delete(chain.id);
     else records.set(chain.id, { ...record, snapshot: chain.snapshot, fromMs: chain.fromMs });
   }
-  return { contents: { ...contents, records }, damage };
+  return await withoutExpired(target, { contents: { ...contents, records }, damage });
 }
 
 /**
@@ -77,7 +106,8 @@ export async function surveyRest(target: ArchiveTarget, survey: Survey, onProgre
   };
   const endSequence = survey.contents.segments.at(-1)?.last ?? 0;
   const sequenceOf = (name: string): number => originOf(name)?.sequence ?? 0;
-  const names = [...(await namesIn(target, SEGMENTS))].filter((name) => sequenceOf(name) > endSequence).sort();
+  const isLater = (name: string): boolean => sequenceOf(name) > endSequence && survey.strays?.includes(name) !== true;
+  const names = [...(await namesIn(target, SEGMENTS))].filter(isLater).sort();
   const named = new Set(names.map(sequenceOf));
   const blobs = new Map<string, Blob>();
   for (const { result } of readAhead(names, (name) => readSegment(target, name))) {
@@ -90,9 +120,15 @@ export async function surveyRest(target: ArchiveTarget, survey: Survey, onProgre
     note(damagedObject(target, previous, 'is missing'));
   }
   // Only its successor tells the writer of a missing segment.
-  const [first = '', last = ''] = [names[0], names.at(-1)];
-  for (let sequence = endSequence > 0 ? endSequence + 1 : sequenceOf(first); sequence < sequenceOf(last); sequence++)
-    if (!named.has(sequence)) note(damagedObject(target, segmentName({ sequence, writer: '*' }), 'is missing'));
+  let before = endSequence > 0 ? endSequence : sequenceOf(names[0] ?? '');
+  for (const next of [...named].sort((one, other) => one - other)) {
+    const count = next - before - 1;
+    const isLong = count > NAMED_IN_A_ROW_MAX;
+    const what = isLong ? `is missing, and so are the ${count - 1} after it` : 'is missing';
+    for (let at = 1; at <= (isLong ? 1 : count); at++)
+      note(damagedObject(target, segmentName({ sequence: before + at, writer: '*' }), what));
+    before = next;
+  }
   const read = new Set(neededObjects(survey.contents));
   const unread = [...blobs.values()].flatMap(objectsOf).filter((name) => !read.has(name));
   for (const { result } of readAhead(unread, (name) => readObject(target, name))) {

@@ -2,6 +2,8 @@
 export interface StoredObject {
   readonly name: string;
   readonly bytes: number;
+  /** Set if its storage class cannot be read without a restore by the bucket's owner. */
+  readonly isCold?: true;
 }
 
 /**

@@ -14,6 +14,7 @@ import { isDamage, openArchive } from '../segments.js';
 import { surveyArchive, type Survey } from '../survey.js';
 import type { ArchiveTarget } from '../target.js';
 import { openTarget } from '../targets/targets.js';
+import { forReading } from '../unreadable.js';
 import type { Wanted } from './sources.js';
 
 /** Replays an archive, and gives `use` the result as a temporary backup file. */
@@ -48,12 +49,12 @@ export async function withArchive<Result>(
   use: (target: ArchiveTarget, found: Survey) => Promise<Result>,
   { allowsUnreadable = false } = {},
 ): Promise<Result> {
-  const target = await openTarget(address);
+  const target = forReading(await openTarget(address));
   try {
-    const { contents, damage } = await openArchive(target).catch((error: Error) =>
-      isDamage(error) ? { contents: null, damage: [error] } : Promise.reject(error),
+    const { contents, damage, strays } = await openArchive(target).catch((error: Error) =>
+      isDamage(error) ? { contents: null, damage: [error], strays: [] } : Promise.reject(error),
     );
-    if (contents !== null) return await use(target, { contents, damage });
+    if (contents !== null) return await use(target, { contents, damage, strays });
     if (allowsUnreadable && damage.length > 0) return await use(target, { contents: NO_CONTENTS, damage });
     throw (
       damage[0] ??
@@ -68,12 +69,10 @@ export async function withArchive<Result>(
 }
 
 /** Runs a replay with stores in the temporary directory. */
-export async function withStores<Result>(
-  replay: (newStore: ScratchDisk['newRunStore']) => Promise<Result>,
-): Promise<Result> {
+export async function withStores<Result>(replay: (disk: ScratchDisk) => Promise<Result>): Promise<Result> {
   const disk = await ScratchDisk.create();
   try {
-    return await replay(() => disk.newRunStore());
+    return await replay(disk);
   } catch (error) {
     // The errors of a target are KvorumErrors, so that of a system call is from the temporary directory.
     const cause = isKvorumError(error) && error.code === 'storage_failed' ? error : null;
@@ -97,9 +96,9 @@ async function replayTo(file: string, target: ArchiveTarget, found: Survey, want
       progress.show(() => `replayed ${bytesText(bytes)}`);
     };
     const options = { target, contents, isForRestore, withUsers: hasNewestUsers || users === true, onProgress };
-    await withStores((newStore) =>
+    await withStores((disk) =>
       pipeline(
-        backupAt(choices, at, { ...options, newStore, onLease: () => leases++ }),
+        backupAt(choices, at, { ...options, newStore: () => disk.newRunStore(), onLease: () => leases++ }),
         createWriteStream(file, { mode: 0o600 }),
       ),
     );

@@ -62,18 +62,19 @@ function shownDeletion(
   return { before: utcText(beforeMs), action, keyspaces, detail, ...(lacking.length > 0 && { only }) };
 }
 
-/** Lists the target. Unless `found` is from a survey, a missing object causes one, so that no lost time is shown as restorable. */
+/** Lists the target. Unless `found` is from a survey, a missing or cold object causes one, so that no lost time is shown as restorable. */
 export async function overviewOf(target: ArchiveTarget, found: Survey, isSurveyed: boolean): Promise<Overview> {
-  const names = new Set<string>();
+  const [names, cold] = [new Set<string>(), new Set<string>()];
   let bytes = 0;
   for (const folder of [SEGMENTS, BLOBS]) {
     for await (const object of target.list(folder)) {
       if (originOf(object.name) === null) continue;
       names.add(object.name);
+      if (object.isCold === true) cold.add(object.name);
       bytes += object.bytes;
     }
   }
-  const isKnown = isSurveyed || [...neededObjects(found.contents)].every((name) => names.has(name));
+  const isKnown = isSurveyed || [...neededObjects(found.contents)].every((name) => names.has(name) && !cold.has(name));
   const { contents, damage } = isKnown ? found : await surveyArchive(target, found, () => undefined);
   const copies = new Map<string, string[]>();
   for (const { atMs, keyspace } of recordsOf(contents, 'copy'))

@@ -1,7 +1,12 @@
+import type { KvorumError } from '../../../base/errors/error.js';
+import type { ScratchDisk } from '../../shared/files/scratch-disk.js';
 import type { Progress } from '../../shared/progress.js';
-import { isUsable, recordsOf, type Chain } from '../contents.js';
-import { replayChains } from '../replay.js';
-import { surveyArchive, surveyRest, type Survey } from '../survey.js';
+import { readAhead } from '../blobs.js';
+import { isUsable, recordsOf, type Contents } from '../contents.js';
+import { originOf } from '../names.js';
+import { applyBlock, install, malformed, type ReplayedPartition } from '../replay.js';
+import { isDamage, readSegment, segmentsBetween } from '../segments.js';
+import { surveyArchive, surveyRest, withoutExpired, type Survey } from '../survey.js';
 import type { ArchiveTarget } from '../target.js';
 import { withStores } from './archived-backup.js';
 
@@ -12,25 +17,58 @@ export async function verifyArchive(target: ArchiveTarget, found: Survey, progre
     objects++;
     progress.show(() => `read ${objects} objects`);
   };
-  const survey = await surveyArchive(target, found, onObject);
-  const { contents, damage } = found.damage.length === 0 ? survey : await surveyRest(target, survey, onObject);
-  const generations = generationsOf(recordsOf(contents, 'chain').filter(isUsable));
-  for (const [at, chains] of generations.entries()) {
-    const onProgress = (): void => progress.show(() => `replaying ${at + 1} of ${generations.length}`);
-    await withStores((newStore) => replayChains(chains, Infinity, { target, contents, newStore, onProgress }));
-  }
-  return { contents, damage };
+  const read = await surveyArchive(target, found, onObject);
+  const survey = found.damage.length === 0 ? read : await surveyRest(target, { ...found, ...read }, onObject);
+  const replayed = await withStores((disk) => replayAll(target, survey.contents, disk, progress));
+  const damage = new Map([...survey.damage, ...replayed.damage].map((error) => [error.message, error]));
+  return await withoutExpired(target, { contents: replayed.contents, damage: [...damage.values()] });
 }
 
-/** Groups the chains so that no group has two of one partition. A replay of a group then needs room for the data only once. */
-function generationsOf(chains: readonly Chain[]): readonly (readonly Chain[])[] {
-  const counts = new Map<string, number>();
-  const generations: Chain[][] = [];
-  for (const chain of chains) {
-    const name = `${chain.place.keyspace}/${chain.place.partition}`;
-    const generation = counts.get(name) ?? 0;
-    counts.set(name, generation + 1);
-    (generations[generation] ??= []).push(chain);
+/**
+ * Replays all chains in one pass over the segments, and leaves out those that fail. A chain has a store only from its first
+ * segment to its last, so a partition needs room for two at most.
+ */
+async function replayAll(
+  target: ArchiveTarget,
+  contents: Contents,
+  disk: ScratchDisk,
+  progress: Progress,
+): Promise<Survey> {
+  const records = new Map(contents.records);
+  const damage: KvorumError[] = [];
+  const note = (error: unknown): undefined => {
+    if (!isDamage(error)) throw error;
+    damage.push(error);
+  };
+  const waiting = recordsOf(contents, 'chain')
+    .filter(isUsable)
+    .sort((one, other) => other.firstSequence - one.firstSequence);
+  const open = new Map<string, { readonly partition: ReplayedPartition; discard(): Promise<void> }>();
+  for (const { name, result } of readAhead(segmentsBetween(contents, 0, Infinity), (each) =>
+    readSegment(target, each),
+  )) {
+    const sequence = originOf(name)?.sequence ?? 0;
+    progress.show(() => `replaying segment ${sequence} of ${contents.segments.at(-1)?.last}`);
+    for (const chain of waiting.splice(waiting.findLastIndex(({ firstSequence }) => firstSequence > sequence) + 1)) {
+      const store = disk.newRunStore();
+      const partition = await install(chain, { target, contents, newStore: () => store }).catch(note);
+      if (partition === undefined) records.delete(chain.id);
+      else open.set(chain.id, { partition, discard: () => disk.discard(store) });
+    }
+    const all = [...open.values()].map(({ partition }) => partition);
+    for (const block of (await result.catch(note))?.blocks ?? []) {
+      const partition = open.get(block.chain)?.partition;
+      // A chain that the survey has cut ends before its later blocks.
+      if (partition?.index !== block.after || block.last > partition.chain.cursor.index) continue;
+      await applyBlock(partition, block, Infinity, all).catch(malformed(target, name)).catch(note);
+    }
+    for (const [id, replay] of open) {
+      const { chain, index } = replay.partition;
+      if (chain.lastSequence > sequence) continue;
+      if (index !== chain.cursor.index) records.delete(id);
+      open.delete(id);
+      await replay.discard();
+    }
   }
-  return generations;
+  return { contents: { ...contents, records }, damage };
 }

@@ -6,6 +6,7 @@ import { KvorumError } from '../../../base/errors/error.js';
 import { failureOf, nullWhenMissing } from '../../../base/errors/failure.js';
 import type { ArchiveTarget, StoredObject } from '../target.js';
 import { checkedFolder, checkedName, isNamePart } from './object-names.js';
+import { damagedObject, OBJECT_BYTES_MAX, unreadable } from '../unreadable.js';
 
 const TEMPORARY_NAME = /^\.kvorum-[0-9a-f]{16}\.part$/;
 /** The age from which a temporary file counts as left by a crash. A younger one may be another archiver's write in progress. */
@@ -13,6 +14,8 @@ const STALE_MS = 60 * 60 * 1000;
 
 /** The answers of a file system that has no fsync for directories, such as some network shares. */
 const NO_FOLDER_SYNC: ReadonlySet<string> = new Set(['EINVAL', 'EBADF', 'ENOTSUP']);
+/** The errors of a read that say nothing about other files. */
+const OF_ONE_FILE: ReadonlySet<string> = new Set(['EIO', 'EISDIR', 'ELOOP']);
 
 /** An archive in a directory. An object is a file, which gets its name only when it is complete and durable. */
 export class DirectoryTarget implements ArchiveTarget {
@@ -44,10 +47,13 @@ export class DirectoryTarget implements ArchiveTarget {
   async get(name: string): Promise<Uint8Array | null> {
     const path = join(this.address, checkedName(name));
     try {
-      return await readFile(path).catch(nullWhenMissing);
+      const stats = await stat(path).catch(nullWhenMissing);
+      if ((stats?.size ?? 0) <= OBJECT_BYTES_MAX) return await readFile(path).catch(nullWhenMissing);
     } catch (error) {
-      throw failure(path, 'read', error);
+      const { code = '' } = error as NodeJS.ErrnoException;
+      throw OF_ONE_FILE.has(code) ? unreadable(failure(path, 'read', error), code) : failure(path, 'read', error);
     }
+    throw damagedObject(this, name, 'is too large');
   }
 
   async *list(folder: string): AsyncGenerator<StoredObject, void, undefined> {

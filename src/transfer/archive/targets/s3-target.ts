@@ -5,6 +5,7 @@ import { checkedFolder, checkedName, isNamePart } from './object-names.js';
 import { parseS3Address, type S3Address } from './s3-address.js';
 import { connectToS3, type Connection } from './s3-client.js';
 import { credentialsFailure, isTransient, nameOf, s3Failure, statusOf } from './s3-failure.js';
+import { damagedObject, OBJECT_BYTES_MAX, unreadable } from '../unreadable.js';
 
 /** How long a connection may carry nothing. A server may be silent while it syncs a large object. */
 const SILENCE_MS = 20_000;
@@ -23,6 +24,7 @@ const BATCH_KEYS_MAX = 1000;
 const SINGLE_DELETIONS_AT_ONCE = 8;
 /** The secrets of the current credentials of a role, and of the previous ones, which a slow request may still carry. */
 const SECRETS_MAX = 6;
+const COLD_CLASSES: ReadonlySet<string> = new Set(['GLACIER', 'DEEP_ARCHIVE']);
 const NOT_S3 = 'the answer is not one of S3';
 
 /** A call in progress. */
@@ -79,11 +81,12 @@ export class S3Target implements ArchiveTarget {
   async get(name: string): Promise<Uint8Array | null> {
     const { client, sdk } = this.#connection;
     const object = this.#object(name);
-    return await this.#call(name, 'read', async (call) => {
+    const content = await this.#call(name, 'read', async (call) => {
       for (let download = 1; ; download++) {
         const answer = await client.send(new sdk.GetObjectCommand(object), call.options).catch(nullWhenAbsent);
         if (answer === null) return null;
         if (answer.Body === undefined) throw new Error(NOT_S3);
+        if ((answer.ContentLength ?? 0) > OBJECT_BYTES_MAX) return void (answer.Body as Readable).destroy();
         call.allow(answer.ContentLength ?? 0);
         try {
           return await answer.Body.transformToByteArray();
@@ -92,6 +95,8 @@ export class S3Target implements ArchiveTarget {
         }
       }
     });
+    if (content === undefined) throw damagedObject(this, name, 'is too large');
+    return content;
   }
 
   async *list(folder: string): AsyncGenerator<StoredObject, void, undefined> {
@@ -112,9 +117,10 @@ export class S3Target implements ArchiveTarget {
         }
         return answer;
       });
-      for (const { Key = '', Size = 0 } of page.Contents ?? []) {
+      for (const { Key = '', Size = 0, StorageClass = '' } of page.Contents ?? []) {
         const part = Key.slice(Prefix.length);
-        if (Key.startsWith(Prefix) && isNamePart(part)) yield { name: `${within}${part}`, bytes: Size };
+        if (Key.startsWith(Prefix) && isNamePart(part))
+          yield { name: `${within}${part}`, bytes: Size, ...(COLD_CLASSES.has(StorageClass) && { isCold: true }) };
       }
       token = page.IsTruncated === true ? page.NextContinuationToken : undefined;
     } while (token !== undefined);
@@ -187,7 +193,8 @@ export class S3Target implements ArchiveTarget {
     } catch (error) {
       const { endpoint } = this.#connection;
       const what = `${this.address}/${name}${endpoint === null ? '' : ` at ${endpoint}`} cannot be ${action}`;
-      throw s3Failure(what, error, this.#secrets);
+      const failure = s3Failure(what, error, this.#secrets);
+      throw nameOf(error) === 'InvalidObjectState' ? unreadable(failure, 'its storage class is cold') : failure;
     } finally {
       this.#calls.delete(controller);
       clearTimeout(timer);

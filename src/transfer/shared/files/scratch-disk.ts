@@ -1,7 +1,8 @@
 import { mkdirSync } from 'node:fs';
-import { mkdtemp } from 'node:fs/promises';
+import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
+import { assertDefined } from '../../../base/assert.js';
 import { logIndex, term } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { failureOf } from '../../../base/errors/failure.js';
@@ -38,7 +39,9 @@ export class ScratchDisk {
   readonly #remove: () => void;
   readonly #runs: typeof Runs;
   readonly #host: Runs.RunHost;
-  readonly #stores: Runs.RunStore[] = [];
+  /** The open stores, with their directories. */
+  readonly #stores = new Map<Runs.RunStore, string>();
+  #count = 0;
 
   private constructor(runs: typeof Runs, directory: string) {
     this.#runs = runs;
@@ -60,11 +63,19 @@ export class ScratchDisk {
 
   /** An empty store, which is closed with the disk. */
   newRunStore(): Runs.RunStore {
-    const directory = join(this.#directory, String(this.#stores.length));
+    const directory = join(this.#directory, String(this.#count++));
     mkdirSync(directory);
     const store = new this.#runs.RunStore(this.#host, directory);
-    this.#stores.push(store);
+    this.#stores.set(store, directory);
     return store;
+  }
+
+  /** Closes a store early, and frees its space. */
+  async discard(store: Runs.RunStore): Promise<void> {
+    const directory = assertDefined(this.#stores.get(store), 'a store is discarded once');
+    this.#stores.delete(store);
+    await store.close();
+    await rm(directory, { recursive: true });
   }
 
   newStore(): ScratchStore {
@@ -75,7 +86,7 @@ export class ScratchDisk {
   }
 
   async close(): Promise<void> {
-    for (const store of this.#stores) await store.close();
+    for (const store of this.#stores.keys()) await store.close();
     await this.#host.close();
     this.#remove();
   }

@@ -10,6 +10,7 @@ import { inspect, promisify } from 'node:util';
 import t, { type Test } from 'tap';
 import { S3Target } from '../../../../src/transfer/archive/targets/s3-target.js';
 import { openTarget } from '../../../../src/transfer/archive/targets/targets.js';
+import { forReading } from '../../../../src/transfer/archive/unreadable.js';
 import { containing, exactly } from '../../../fixtures/patterns.js';
 import { s3Environment, SECRET_KEY, useS3Environment, type Environment } from '../../../fixtures/s3-server.js';
 import { testDirectory } from '../../../fixtures/test-directory.js';
@@ -235,6 +236,20 @@ t.test('a download that breaks off is repeated, and never returned in part', asy
   await t.rejects(target.get('log/1'), { code: exactly('external_unavailable') });
 });
 
+t.test('a cold object is marked in a listing, and is damage to a reader', async (t) => {
+  const object = '<Contents><Key>shop/log/1</Key><Size>1</Size><StorageClass>GLACIER</StorageClass></Contents>';
+  await fakeServer(t, (response, { url }) =>
+    url?.includes('list-type') === true
+      ? response.end(`<ListBucketResult><IsTruncated>false</IsTruncated>${object}</ListBucketResult>`)
+      : refuse(response, 403, 'InvalidObjectState'),
+  );
+  const target = await opened(t, ADDRESS);
+  const { value } = await target.list('log/')[Symbol.asyncIterator]().next();
+  t.strictSame(value, { name: 'log/1', bytes: 1, isCold: true });
+  await t.rejects(target.get('log/1'), { code: exactly('external_refused') });
+  await t.rejects(forReading(target).get('log/1'), { code: exactly('archive_damaged'), message: /storage class/ });
+});
+
 t.test('objects are deleted singly where batches are refused', async (t) => {
   const { requests } = await fakeServer(t, (response, { method }) =>
     method === 'POST' ? refuse(response, 501, 'NotImplemented') : refuse(response, 404, 'NoSuchKey'),
@@ -268,7 +283,7 @@ t.test('only a bucket needs the client, which prints no warning', async (t) => {
   // Node.js takes the nearest folder of a package, so an empty one hides the installed client.
   const hidden = { '@aws-sdk': { 'client-s3': { 'package.json': '{}' } } };
   const copy = testDirectory(t, { 'package.json': '{ "type": "module" }', node_modules: hidden });
-  for (const path of ['base', 'transfer/archive/targets']) {
+  for (const path of ['base', 'transfer/archive']) {
     cpSync(join(SOURCES, path), join(copy, path), { recursive: true });
   }
   t.equal((await open(copy, copy)).stderr, '');
