@@ -1,5 +1,6 @@
 import { assert } from '../base/assert.js';
 import { groupId, type GroupId, type ReplicaId } from '../base/brand.js';
+import { hasLeader } from '../base/engines.js';
 import type { Topology } from '../config/topology.js';
 import type { KeyString } from '../kv/types.js';
 
@@ -40,7 +41,7 @@ export function votes({ keyspaces }: Pick<Topology, 'keyspaces'>): boolean {
 /** Number of fully replicated groups that have a leader. */
 export function groupsWithLeader({ keyspaces }: Pick<Topology, 'keyspaces'>): number {
   const unplaced = keyspaces.filter(({ placement }) => placement === undefined);
-  const led = unplaced.filter(({ engine }) => engine === 'raft' || engine === 'semisync');
+  const led = unplaced.filter(hasLeader);
   return led.reduce((sum, { partitions }) => sum + partitions, 0);
 }
 

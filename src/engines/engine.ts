@@ -28,7 +28,42 @@ export interface Engine<Event, Effects, Status> {
 }
 
 /** The replication state of one member, as shown by `/status`. */
-export type EngineStatus = RaftStatus | SemisyncStatus | LeaderlessStatus;
+export type EngineStatus = OrderedStatus | LeaderlessStatus;
+export type OrderedStatus = RaftStatus | SemisyncStatus;
+
+/** A follower as its leader sees it, in either leader-based engine. */
+export interface FollowerProgress {
+  readonly peer: ReplicaId;
+  /** The highest index known to be durable on the follower. */
+  readonly matchIndex: LogIndex;
+  /** True if the engine's failure detection counts on the follower. */
+  readonly isAlive: boolean;
+  /** True while the leader looks for the end of the follower's log. */
+  readonly isProbing: boolean;
+}
+
+/** The followers of a leader; empty on any other member. */
+export function followersOf(status: OrderedStatus): readonly FollowerProgress[] {
+  if (status.engine === 'raft') {
+    return status.progress.map(({ matchIndex, peer, recentlyActive, state }) => ({
+      peer,
+      matchIndex,
+      isAlive: recentlyActive,
+      isProbing: state === 'probe',
+    }));
+  }
+  return status.followers.map(({ durableIndex, peer, state }) => ({
+    peer,
+    matchIndex: durableIndex,
+    isAlive: state === 'online',
+    isProbing: state === 'probe',
+  }));
+}
+
+/** Whether a leader has too few followers to commit. A raft leader steps down instead, and a semisync leader may stay. */
+export function lacksFollowers(status: EngineStatus | undefined): boolean {
+  return status?.engine === 'semisync' && status.available < status.writeQuorum;
+}
 
 /** Narrows an engine status to Raft's; asserts that the member runs Raft. */
 export function raftStatus(status: EngineStatus): RaftStatus {

@@ -1,5 +1,6 @@
 import { parseGroupId, replicaOf } from '../base/brand.js';
 import type { Metrics, MetricSink } from '../observe/metrics.js';
+import type { OrderedGroupMember } from '../replica/groups/any-member.js';
 import type { LeaderlessMember } from '../replica/groups/leaderless/member.js';
 import type { SemisyncMember } from '../replica/groups/semisync/member.js';
 import type { RaftMember } from '../replica/groups/raft/member.js';
@@ -126,7 +127,7 @@ function collectLink(sink: MetricSink, link: PeerLinkStatus): void {
 }
 
 /** Collects the metrics that Raft and semisync members have in common. */
-function collectOrdered(sink: MetricSink, member: RaftMember | SemisyncMember, storage: Storage): void {
+function collectOrdered(sink: MetricSink, member: OrderedGroupMember, storage: Storage): void {
   const { keyspace } = parseGroupId(member.group);
   const { engine, reads, stats, writes } = member;
   sink.set(`kvorum_${engine}_leader_changes_total`, stats.leaderChanges, { keyspace });
@@ -159,7 +160,7 @@ function collectOrdered(sink: MetricSink, member: RaftMember | SemisyncMember, s
     sink.set('kvorum_cache_max_bytes', bound.maxBytes, { keyspace });
   }
   sink.set('kvorum_evicted_keys_total', member.reader.evictedKeys ?? 0, { keyspace });
-  const core = member.engine === 'raft' ? member.raft : member.core;
+  const { core } = member;
   if (core === null) return; // No engine before the bootstrap, or on a replica that joined later.
   const { commitIndex, firstIndex, lastIndex, leader, role } = core;
   sink.set(`kvorum_${engine}_has_leader`, leader === null ? 0 : 1, { keyspace });

@@ -3,6 +3,7 @@ import { randomBytes } from 'node:crypto';
 import type { ReplicaId } from '../base/brand.js';
 import { assertDefined } from '../base/assert.js';
 import { systemClock, type Clock } from '../base/clock.js';
+import { hasLeader } from '../base/engines.js';
 import type { KvorumError } from '../base/errors/error.js';
 import type { Logger } from '../base/logger.js';
 import { createPrng } from '../base/prng.js';
@@ -245,7 +246,7 @@ function serverOptions(options: NodeOptions, dir: string): Omit<AssemblyOptions,
     exchanged: () => exchangeAt(dir),
     onFailed: (error) => options.onFailed?.(error),
     onChanged: (group, status) => {
-      if (status.engine !== 'raft' && status.engine !== 'semisync') return;
+      if (!hasLeader(status)) return;
       const { role, term, leader } = status;
       logger.info('role_changed', { group, role, term, leader });
       // Leadership of the system group is not reported: it says nothing about where clients write.

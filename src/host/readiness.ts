@@ -1,6 +1,6 @@
 import { groupLabel, parseGroupId, type GroupId, type ReplicaId } from '../base/brand.js';
 import type { KvorumError } from '../base/errors/error.js';
-import { isLeaderless } from '../replica/groups/any-member.js';
+import { isLeaderless, type OrderedGroupMember } from '../replica/groups/any-member.js';
 import type { LeaderlessMember } from '../replica/groups/leaderless/member.js';
 import type { RaftMember } from '../replica/groups/raft/member.js';
 import type { Replica } from '../replica/loop/replica.js';
@@ -26,8 +26,6 @@ export interface ReadinessSources {
   admissionError(): KvorumError | null;
 }
 
-type Ordered = RaftMember | SemisyncMember;
-
 /**
  * Builds the readiness checks that tell whether this replica can serve or forward requests: one per keyspace, named
  * after the group if there is only one partition. A failed check names the cause, such as missing members, an
@@ -38,7 +36,7 @@ export function groupChecks(sources: ReadinessSources, only?: ReadonlySet<GroupI
   const links = sources.links();
   const asked = { ...sources, links: () => links };
   // Partitions that are moving to or from this replica, or are under repair, are served by other replicas, and are not checked.
-  const isHeld = (member: Ordered | LeaderlessMember): boolean =>
+  const isHeld = (member: OrderedGroupMember | LeaderlessMember): boolean =>
     // The first voting keyspace waits for a rolling restart, which in turn waits for this replica.
     (isLeaderless(member) || only !== undefined || !sources.replica.admission.servesUnfounded) &&
     // A new database must not take the others out of service, so only a probe that names it waits for it.
@@ -46,7 +44,7 @@ export function groupChecks(sources: ReadinessSources, only?: ReadonlySet<GroupI
     sources.replica.system?.holds(member.group) !== false &&
     sources.replica.repair.serves(member.group);
   const all = new Map<string, HealthCheck[]>();
-  const add = (member: Ordered | LeaderlessMember, own: string | null, detail: string): void => {
+  const add = (member: OrderedGroupMember | LeaderlessMember, own: string | null, detail: string): void => {
     const trouble = sources.replica.declared?.waitsBecause(member.group) ?? own;
     const { keyspace } = parseGroupId(member.group);
     const checks = all.get(keyspace);
@@ -148,7 +146,7 @@ function ofPartitions(keyspace: string, checks: readonly HealthCheck[]): HealthC
 }
 
 function progressOf(
-  { appliedIndex }: Ordered,
+  { appliedIndex }: OrderedGroupMember,
   core: { readonly leader: ReplicaId | null; commitIndex: number },
 ): string {
   return `leader ${core.leader}, applied ${appliedIndex} of ${core.commitIndex}`;
@@ -182,7 +180,7 @@ function semisyncState(
 
 /** The reason why a member of a leader-based group cannot serve; null if it can. */
 function orderedTrouble(
-  member: Ordered,
+  member: OrderedGroupMember,
   { leader }: { readonly leader: ReplicaId | null },
   sources: ReadinessSources,
 ): string | null {

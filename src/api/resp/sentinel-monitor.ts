@@ -7,6 +7,7 @@ import type { Clock } from '../../base/clock.js';
 import { isKeyspaceOrLike } from '../../base/databases.js';
 import type { Scheduler } from '../../base/scheduler.js';
 import { isSentinelEvent } from '../../base/sentinel-events.js';
+import { lacksFollowers } from '../../engines/engine.js';
 import { ARRIVAL_MS } from '../../replica/departure.js';
 import type { Keyspace, Router } from '../../replica/router.js';
 import { heldGroups, membershipsOf } from '../../replica/routing/keyspace-admin.js';
@@ -91,7 +92,7 @@ function hasWorkingLeader(router: Router, group: Keyspace): boolean {
   if (leader === null || !isUp(router, leader.id)) return false;
   // With manual promotion, a semisync leader that is cut off does not step down.
   const status = leader.isSelf && group.can.writeQuorum ? group.admin?.status().engine : undefined;
-  return status?.engine !== 'semisync' || status.available >= status.writeQuorum;
+  return !lacksFollowers(status);
 }
 
 /** The last epoch that this replica has led and lost, if the keyspace's followers refuse writes. */

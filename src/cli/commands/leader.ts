@@ -1,4 +1,5 @@
 import { Command } from 'commander';
+import { hasLeader } from '../../base/engines.js';
 import { KvorumError } from '../../base/errors/error.js';
 import type { KeyspaceStatus, Status } from '../../client/status.js';
 import { printJson } from '../output/json.js';
@@ -56,7 +57,7 @@ interface Leadership {
 
 async function leadersOf(command: Command): Promise<readonly Leadership[]> {
   const first = await clientOf(command).status();
-  const ordered = first.keyspaces.filter(({ engine }) => engine === 'raft' || engine === 'semisync');
+  const ordered = first.keyspaces.filter(hasLeader);
   const httpOf = (leader: string | null): string | null => first.replicas.find(({ id }) => id === leader)?.http ?? null;
   // A replica only knows the leaders of partitions it holds. If it lacks some, ask each replica what it leads.
   const isPartial = ({ held, partitions }: KeyspaceStatus): boolean => held !== undefined && held !== partitions;

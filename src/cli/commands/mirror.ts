@@ -1,5 +1,6 @@
 import type { Command } from 'commander';
 import { Option } from 'commander';
+import { hasLeader } from '../../base/engines.js';
 import { KvorumError } from '../../base/errors/error.js';
 import type { KeyString } from '../../kv/types.js';
 import type { MirrorTarget, TargetOptions } from '../../transfer/mirror/mirror-target.js';
@@ -8,7 +9,6 @@ import { PostgresTarget } from '../../transfer/mirror/postgres-target.js';
 import { RedisTarget } from '../../transfer/mirror/redis-target.js';
 import { POSTGRES_SCHEME, REDIS_SCHEME, SILENCE_MS } from '../../transfer/shared/address.js';
 import { chosenKeyspace } from '../../transfer/shared/cluster/keyspace-copy.js';
-import { hasLeader } from '../../transfer/shared/collection-support.js';
 import { shownKey } from '../../transfer/shared/key-limits.js';
 import { redisAddress, type RedisLoginFiles } from '../../transfer/shared/redis.js';
 import { ProgressLine } from '../output/progress-line.js';

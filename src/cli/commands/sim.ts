@@ -2,6 +2,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { availableParallelism } from 'node:os';
 import { join } from 'node:path';
 import { Command, InvalidArgumentError, Option } from 'commander';
+import { hasLeader } from '../../base/engines.js';
 import { KvorumError } from '../../base/errors/error.js';
 import type { SeedViolation } from '../../lab/sim/job.js';
 import { runCaught } from '../../lab/sim/job.js';
@@ -161,11 +162,11 @@ async function run(flags: SimFlags, json: boolean): Promise<void> {
   if (flags.idle !== undefined && flags.engine === 'semisync') {
     throw new KvorumError('usage', '--idle is for --engine raft, lww or causal: semisync groups never quiesce');
   }
-  const hasLeader = flags.engine === 'raft' || flags.engine === 'semisync';
-  if ((flags.expiry ?? flags.transactions) !== undefined && !hasLeader) {
+  const isOrdered = hasLeader(flags);
+  if ((flags.expiry ?? flags.transactions) !== undefined && !isOrdered) {
     throw new KvorumError('usage', '--expiry and --transactions are for --engine raft or semisync');
   }
-  if (flags.merge !== undefined && hasLeader) throw new KvorumError('usage', '--merge is for --engine lww or causal');
+  if (flags.merge !== undefined && isOrdered) throw new KvorumError('usage', '--merge is for --engine lww or causal');
   if (flags.merge !== undefined && flags.repair !== undefined && flags.mixed === undefined) {
     throw new KvorumError('usage', '--merge with --repair needs --mixed');
   }

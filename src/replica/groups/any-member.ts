@@ -3,16 +3,14 @@ import type { LeaderlessMember } from './leaderless/member.js';
 import type { RaftMember } from './raft/member.js';
 import type { SemisyncMember } from './semisync/member.js';
 
+/** A member of a leader-based group. `GroupView` (ordered/group-view.ts) is what both engines answer alike. */
+export type OrderedGroupMember = RaftMember | SemisyncMember;
+
 /** A member of a group of any engine, discriminated by `engine`. */
-export type AnyMember = RaftMember | SemisyncMember | LeaderlessMember;
+export type AnyMember = OrderedGroupMember | LeaderlessMember;
 
 export function isLeaderless(member: AnyMember): member is LeaderlessMember {
   return member.engine === 'lww' || member.engine === 'causal';
-}
-
-/** The engine core of a leader-based member; null if this replica does not belong to the semisync group (yet). */
-export function coreOf(member: RaftMember | SemisyncMember): RaftMember['raft'] | SemisyncMember['core'] {
-  return member.engine === 'raft' ? member.raft : member.core;
 }
 
 /** A replica's members by group. `version` rises with every change, so that derived data can be cached. */

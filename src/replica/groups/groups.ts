@@ -1,4 +1,5 @@
 import type { GroupId } from '../../base/brand.js';
+import { hasLeader } from '../../base/engines.js';
 import { groupsOf } from '../../cluster/placement.js';
 import type { KeyspaceConfig, Topology } from '../../config/topology.js';
 import type { Entry } from '../../engines/entry.js';
@@ -25,7 +26,7 @@ export function groupsOfTopology(topology: Topology, isThere: (keyspace: string)
     const config = topology.keyspaces.find(({ name }) => name === keyspace);
     return config === undefined || !isThere(keyspace) ? [] : [{ group, config }];
   });
-  const votes = ({ config }: TopologyGroup): boolean => config.engine === 'raft' || config.engine === 'semisync';
+  const votes = ({ config }: TopologyGroup): boolean => hasLeader(config);
   return [...all.filter(votes), ...all.filter((each) => !votes(each))];
 }
 

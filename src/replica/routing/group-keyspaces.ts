@@ -1,4 +1,5 @@
 import { parseGroupId, type GroupId } from '../../base/brand.js';
+import { hasLeader } from '../../base/engines.js';
 import { KvorumError } from '../../base/errors/error.js';
 import { systemScheduler, type Scheduler } from '../../base/scheduler.js';
 import { plainRuleOf } from '../../config/conflicts.js';
@@ -102,7 +103,7 @@ export class GroupKeyspaces {
       draining: () => this.#options.draining(),
       failure: () => this.#failureOf(member),
       // Only a semisync leader accepts writes itself, so only its disk and heap matter.
-      full: () => (member.core?.leader === replica.self ? this.#options.full() : null) ?? this.#tooNew(member),
+      full: () => (member.leader === replica.self ? this.#options.full() : null) ?? this.#tooNew(member),
       ...namesOf(config, group),
     });
   }
@@ -117,9 +118,7 @@ export class GroupKeyspaces {
       consistency: config.reads,
       writes: config.writes,
       conflicts: plainRuleOf(config),
-      ordered: topology.keyspaces
-        .filter(({ engine }) => engine === 'raft' || engine === 'semisync')
-        .map(({ name }) => name),
+      ordered: topology.keyspaces.filter(hasLeader).map(({ name }) => name),
       forwardTo: config.forwardTo,
       draining: () => this.#options.draining(),
       failure: () => this.#failureOf(member),

@@ -5,6 +5,7 @@ import { KvorumError } from '../../base/errors/error.js';
 import type { Scheduler } from '../../base/scheduler.js';
 import type { Libraries } from '../../commands/libraries.js';
 import type { KeyspaceConfig, Topology } from '../../config/topology.js';
+import { lacksFollowers } from '../../engines/engine.js';
 import { PartitionedKeyspace } from './partitioned/keyspace.js';
 import type { Keyspace } from '../router.js';
 import { NO_CLAIMS, numbersOf } from '../control/catalog/database-numbers.js';
@@ -346,7 +347,5 @@ function takesRequests(group: Keyspace): boolean {
   if (!group.can.order) return group.readRefusal?.code !== 'starting';
   const leader = group.leader();
   if (leader === null || admin.semisync === null) return leader !== null;
-  const { engine } = admin.status();
-  const isAvailable = engine.engine === 'semisync' && engine.available >= engine.writeQuorum;
-  return leader.isSelf ? isAvailable : Number.isFinite(admin.semisync.stalenessMs());
+  return leader.isSelf ? !lacksFollowers(admin.status().engine) : Number.isFinite(admin.semisync.stalenessMs());
 }

@@ -134,7 +134,7 @@ export class ReplicaKeyspaces {
     const awaitsContact = replica.uptimeMs() < CONTACT_MS;
     return [...replica.members.values()].some((member) => {
       if (isLeaderless(member)) return !member.isServing && (awaitsContact || member.status().state !== 'starting');
-      const leader = (member.engine === 'raft' ? member.raft : member.core)?.leader ?? null;
+      const { leader } = member;
       return !member.caughtUp && (awaitsContact || leader !== null || member.group === SYSTEM_GROUP);
     });
   }

@@ -1,6 +1,7 @@
 /** The keyspaces into which an import writes: which one a database of the source goes to, and what each one takes. */
 import { assertDefined } from '../../base/assert.js';
 import { databaseName, DATABASES, parseDatabaseName } from '../../base/databases.js';
+import { hasLeader } from '../../base/engines.js';
 import { isKvorumError, KvorumError } from '../../base/errors/error.js';
 import { LIMITS } from '../../base/limits.js';
 import type { KvorumClient } from '../../client/client.js';
@@ -8,7 +9,7 @@ import type { KeyspaceView } from '../../client/status.js';
 import { Exclusions } from './applier/exclusions.js';
 import { isExpiringField, needsOrder, sizeProblemOf, type Element } from '../../kv/collections/chunk.js';
 import { COLLECTION_TYPES, type KeyString } from '../../kv/types.js';
-import { collectionRefusal, hasLeader } from '../shared/collection-support.js';
+import { collectionRefusal } from '../shared/collection-support.js';
 import type { Findings } from '../shared/findings.js';
 import type { Library } from './import-source.js';
 import { sizeProblem, type SizeCode } from '../shared/key-limits.js';

@@ -1,9 +1,6 @@
 import { parseDatabaseName } from '../../base/databases.js';
+import { hasLeader } from '../../base/engines.js';
 import type { KeyspaceView } from '../../client/status.js';
-
-export function hasLeader({ engine }: Pick<KeyspaceView, 'engine'>): boolean {
-  return engine !== 'lww' && engine !== 'causal';
-}
 
 /**
  * Says why a keyspace cannot hold collections, as a clause in lower case with the remedy; null if it can. A restore or import

@@ -4,12 +4,13 @@
 import '../styles/diagram.css';
 import type { JSX } from 'preact';
 import { useRef } from 'preact/hooks';
+import { hasLeader } from '../../base/engines.js';
 import type { ClusterView, KeyspaceView, ReplicaState } from '../../observe/cluster-view.js';
 import { formatCompact, formatNames } from '../format.js';
 import { Icon, type IconName } from './icon.js';
 import { TONE_ICONS, useWidth } from './parts.js';
 import { byRegion, layOutRing, REGION_PADDING, type Point, type Ring } from './ring-layout.js';
-import { hasLeaders, NO_SHARE, REPLICA_STATES, sharesOf, type Share } from './states.js';
+import { NO_SHARE, REPLICA_STATES, sharesOf, type Share } from './states.js';
 
 export interface DiagramReplica {
   readonly id: string;
@@ -51,7 +52,7 @@ export function diagramReplicas({ replicas }: ClusterView, keyspace: KeyspaceVie
 function roleOf(keyspace: KeyspaceView, { holds, leads, learns }: Share): string {
   const { length } = keyspace.groups;
   if (holds === 0) return 'No copy';
-  if (!hasLeaders(keyspace)) return holds === length ? 'Member' : `Holds ${holds}/${length}`;
+  if (!hasLeader(keyspace)) return holds === length ? 'Member' : `Holds ${holds}/${length}`;
   if (leads > 0) return length === 1 ? 'Leader' : `Leads ${leads}/${length}`;
   return learns === holds ? 'Learner' : 'Follower';
 }

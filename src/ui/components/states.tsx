@@ -1,6 +1,6 @@
 /** The words and tones of the states in a cluster view. */
 import type { JSX } from 'preact';
-import type { GroupHealth, GroupView, KeyspaceView, ReplicaState } from '../../observe/cluster-view.js';
+import type { GroupHealth, GroupView, ReplicaState } from '../../observe/cluster-view.js';
 import { Badge, type Tone } from './parts.js';
 
 export const REPLICA_STATES: Readonly<Record<ReplicaState, readonly [label: string, tone: Tone]>> = {
@@ -29,10 +29,6 @@ export function HealthBadge({ groups }: { readonly groups: readonly GroupView[] 
   const worst = (['unavailable', 'degraded'] as const).find((health) => count(health) > 0) ?? 'healthy';
   const [label, tone] = GROUP_HEALTH[worst];
   return <Badge tone={tone}>{count(worst) === groups.length ? label : `${count(worst)} ${label.toLowerCase()}`}</Badge>;
-}
-
-export function hasLeaders({ engine }: KeyspaceView): boolean {
-  return engine === 'raft' || engine === 'semisync';
 }
 
 /** A replica's part in a set of groups. */

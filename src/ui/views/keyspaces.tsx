@@ -1,10 +1,11 @@
 import '../styles/keyspaces.css';
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
+import { hasLeader } from '../../base/engines.js';
 import type { ClusterView, GroupView, KeyspaceView, ReplicaView } from '../../observe/cluster-view.js';
 import { Icon } from '../components/icon.js';
 import { Badge, Card, Empty, Notice, PageHeader, Scroll, TONE_ICONS, usePages } from '../components/parts.js';
-import { GROUP_HEALTH, hasLeaders, HealthBadge, sharesOf } from '../components/states.js';
+import { GROUP_HEALTH, HealthBadge, sharesOf } from '../components/states.js';
 import { compareNames, formatBytes, formatCompact, formatCount, formatNames, plural, sum, UNKNOWN } from '../format.js';
 import type { ViewProps } from '../shell/app.js';
 import { linkTo } from '../shell/location.js';
@@ -71,7 +72,7 @@ export function Keyspaces({ cluster, parameters }: ViewProps): JSX.Element {
 }
 
 function leadersOf(keyspace: KeyspaceView): string {
-  if (!hasLeaders(keyspace)) return 'Leaderless';
+  if (!hasLeader(keyspace)) return 'Leaderless';
   const leaders = [...sharesOf(keyspace.groups)].filter(([, { leads }]) => leads > 0);
   if (leaders.length === 0) return 'None';
   if (leaders.length > 3) return `on ${leaders.length} replicas`;
@@ -190,7 +191,7 @@ function Partitions({
                 <th>Partition</th>
                 <th>Health</th>
                 <th>Members</th>
-                {hasLeaders(keyspace) && <th class="number">{engine === 'raft' ? 'Term' : 'Epoch'}</th>}
+                {hasLeader(keyspace) && <th class="number">{engine === 'raft' ? 'Term' : 'Epoch'}</th>}
                 <th class="number">Keys</th>
               </tr>
             </thead>
@@ -204,7 +205,7 @@ function Partitions({
                   <td>
                     <Members group={group} replicas={replicas} />
                   </td>
-                  {hasLeaders(keyspace) && <td class="number">{formatCount(group.term)}</td>}
+                  {hasLeader(keyspace) && <td class="number">{formatCount(group.term)}</td>}
                   <td class="number">{formatCount(group.keys)}</td>
                 </tr>
               ))}

@@ -1,12 +1,13 @@
 import '../styles/overview.css';
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
+import { hasLeader } from '../../base/engines.js';
 import type { ClusterView, EventView, FindingView, ReplicaView, TrafficView } from '../../observe/cluster-view.js';
 import { Chart } from '../components/chart.js';
 import { Diagram, diagramReplicas } from '../components/diagram.js';
 import { Icon } from '../components/icon.js';
 import { Badge, Card, Empty, PageHeader, Scroll, Stat, TONE_ICONS, usePages } from '../components/parts.js';
-import { hasLeaders, HealthBadge, NO_SHARE, sharesOf, StateBadge } from '../components/states.js';
+import { HealthBadge, NO_SHARE, sharesOf, StateBadge } from '../components/states.js';
 import {
   formatCompact,
   formatCount,
@@ -26,7 +27,7 @@ export function Overview({ cluster, history, parameters }: ViewProps): JSX.Eleme
   const { events, findings, keyspaces, replicas } = cluster;
   const [selected, select] = useState<string | null>(null);
   const keyspace =
-    keyspaces.find(({ name }) => name === parameters.get('keyspace')) ?? keyspaces.find(hasLeaders) ?? keyspaces[0];
+    keyspaces.find(({ name }) => name === parameters.get('keyspace')) ?? keyspaces.find(hasLeader) ?? keyspaces[0];
   const replica = replicas.find(({ id }) => id === selected);
   const regions = new Set(replicas.flatMap(({ region }) => region ?? [])).size;
   const where = regions === 0 ? '' : ` in ${plural(regions, 'region')}`;

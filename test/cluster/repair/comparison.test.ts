@@ -5,7 +5,7 @@ import { connect } from '../../../src/client/index.js';
 import { loadTopology } from '../../../src/config/load.js';
 import { createCluster, type Cluster } from '../../../src/host/cluster.js';
 import type { ReplicaNode } from '../../../src/host/node.js';
-import { coreOf, isLeaderless } from '../../../src/replica/groups/any-member.js';
+import { isLeaderless } from '../../../src/replica/groups/any-member.js';
 import { CALM, untilReady } from '../../fixtures/calm.js';
 import { exactly } from '../../fixtures/patterns.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
@@ -66,7 +66,7 @@ function flip(node: ReplicaNode, keyspace: string): void {
 
 function coordinates({ id, replica }: ReplicaNode, keyspace: string): boolean {
   const member = replica.member(groupId(keyspace, 0));
-  return isLeaderless(member) ? id === 'n1' : coreOf(member)?.role === 'leader';
+  return isLeaderless(member) ? id === 'n1' : member.core?.role === 'leader';
 }
 
 async function textOf({ endpoints }: ReplicaNode, path: string): Promise<string> {

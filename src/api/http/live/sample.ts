@@ -1,4 +1,6 @@
+import { hasLeader } from '../../../base/engines.js';
 import { CALLS } from '../../../commands/table.js';
+import { followersOf } from '../../../engines/engine.js';
 import type { EventView } from '../../../observe/cluster-view.js';
 import type { ExaminedStatus } from '../../../observe/findings.js';
 import { SECONDS_BUCKETS } from '../../../observe/histogram.js';
@@ -98,7 +100,7 @@ function membersOf(keyspace: Keyspace, self: string): MemberSample[] {
 
 function memberOf(group: Keyspace, self: string): Omit<MemberSample, 'keyspace' | 'partition' | 'partitions'> {
   const { engine, keys, revision } = statusOf(group);
-  if (engine.engine !== 'raft' && engine.engine !== 'semisync') {
+  if (!hasLeader(engine)) {
     const own = engine.behind.reduce((sum, { seq }) => sum + seq, 0);
     const applied = [...engine.vector.values()].reduce((sum, seq) => sum + seq, 0);
     const peers = engine.members.filter(({ id }) => id !== self).map(({ id, lag }) => [id, lag] as const);
@@ -107,13 +109,9 @@ function memberOf(group: Keyspace, self: string): Omit<MemberSample, 'keyspace' 
   const { lastIndex, leader, role, term } = engine;
   if (role !== 'leader') return { keys, applied: revision, leader: leader === self ? null : leader, term, lag: {} };
   const { learners, voters } = membershipsOf(group).latest.membership;
-  const progress =
-    engine.engine === 'raft'
-      ? engine.progress.map(({ matchIndex: has, peer, state }) => ({ peer, state, has }))
-      : engine.followers.map(({ durableIndex: has, peer, state }) => ({ peer, state, has }));
   // A new leader does not know the position of a follower that has not answered it.
-  const known = progress.filter(({ has, state }) => has > 0 || state !== 'probe');
-  const lags = known.map(({ has, peer }) => [peer, lastIndex - has] as const);
+  const known = followersOf(engine).filter(({ isProbing, matchIndex }) => matchIndex > 0 || !isProbing);
+  const lags = known.map(({ matchIndex, peer }) => [peer, lastIndex - matchIndex] as const);
   const quorum = engine.engine === 'semisync' && { write_quorum: engine.writeQuorum };
   return { keys, applied: revision, leader: self, term, lag: withoutZeros(lags), voters, learners, ...quorum };
 }

@@ -1,3 +1,4 @@
+import { hasLeader } from '../../../base/engines.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { sleep } from '../../../base/timers.js';
 import { DecodeError } from '../../../kv/decode-error.js';
@@ -100,7 +101,7 @@ function withCopy(exchange: Exchange, keyspace: Keyspace, use: UseCopy): void {
         use(copy, { ...place, ...(unheard.length > 0 && { unheard }) }),
       );
     const [{ engine }, config] = [statusOf(group), router.configOf(place.keyspace)];
-    if (engine.engine === 'raft' || engine.engine === 'semisync') return take([]);
+    if (hasLeader(engine)) return take([]);
     const writes = config !== undefined && 'writes' in config ? config.writes : 'one';
     exchange.later(catchUp(group, router.self, engine.members, writes), take);
   });

@@ -1,4 +1,5 @@
 import type { ReplicaId } from '../../../base/brand.js';
+import { hasLeader } from '../../../base/engines.js';
 import type { Router } from '../../../replica/router.js';
 import { heldGroups, leaderlessControlOf, statusOf } from '../../../replica/routing/keyspace-admin.js';
 import { changesDocument } from './members.js';
@@ -22,7 +23,7 @@ function tombstonesHeld(router: Router): readonly Record<string, unknown>[] {
     for (const group of heldGroups(keyspace)) {
       if ((leaderlessControlOf(group)?.tombstones.count ?? 0) === 0) continue;
       const { engine } = statusOf(group);
-      if (engine.engine !== 'lww' && engine.engine !== 'causal') continue;
+      if (hasLeader(engine)) continue;
       for (const { id } of engine.members) {
         if (id !== router.self && !connected.has(id)) held.set(id, (held.get(id) ?? new Set()).add(keyspace.name));
       }

@@ -1,6 +1,7 @@
 import { assert } from '../../../base/assert.js';
 import { replicaOf, revision, type ReplicaId } from '../../../base/brand.js';
 import type { Dot, Vector } from '../../../base/dot.js';
+import { hasLeader } from '../../../base/engines.js';
 import type { LeaderlessStatus, MemberView } from '../../../engines/leaderless/events.js';
 import type { Overwritten } from '../../../kv/dotted/types.js';
 import type { Keyspace, LeaderlessControl, Router } from '../../../replica/router.js';
@@ -29,7 +30,7 @@ export function leaderlessView(keyspace: Keyspace): LeaderlessView | null {
 
 function engineOf(group: Keyspace): LeaderlessStatus {
   const { engine } = statusOf(group);
-  assert(engine.engine === 'lww' || engine.engine === 'causal', 'such keyspaces have no leader');
+  assert(!hasLeader(engine), 'such keyspaces have no leader');
   return engine;
 }
 

@@ -1,5 +1,6 @@
 import type { ReplicaId } from '../../../base/brand.js';
-import type { EngineStatus } from '../../../engines/engine.js';
+import { hasLeader } from '../../../base/engines.js';
+import { followersOf, type EngineStatus } from '../../../engines/engine.js';
 import { isMet, majority, requirementOf } from '../../../replica/groups/common/levels.js';
 import { LEVELS, type Keyspace, type Router } from '../../../replica/router.js';
 import { leaderlessControlOf, membershipsOf, statusOf } from '../../../replica/routing/keyspace-admin.js';
@@ -16,13 +17,12 @@ const HERE: ReadonlySet<string> = new Set(['eventual', 'session', 'one', 'local_
 
 /** Returns the other live members, judged by the engine's failure detection, or else by the peer links. */
 function othersAlive(router: Router, { isRemote }: Keyspace, engine: EngineStatus): readonly ReplicaId[] {
-  if (engine.engine === 'raft' && engine.role === 'leader') {
-    return engine.progress.filter(({ recentlyActive }) => recentlyActive).map(({ peer }) => peer);
+  if (hasLeader(engine) && engine.role === 'leader') {
+    return followersOf(engine)
+      .filter(({ isAlive }) => isAlive)
+      .map(({ peer }) => peer);
   }
-  if (engine.engine === 'semisync' && engine.role === 'leader') {
-    return engine.followers.filter(({ state }) => state === 'online').map(({ peer }) => peer);
-  }
-  if (isRemote === true || engine.engine === 'raft' || engine.engine === 'semisync') {
+  if (isRemote === true || hasLeader(engine)) {
     const connected = router.links().filter((link) => link.connected);
     return connected.map(({ peer }) => peer);
   }

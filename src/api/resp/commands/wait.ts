@@ -1,3 +1,4 @@
+import { hasLeader } from '../../../base/engines.js';
 import { parseWait, parseWaitAof } from '../../../commands/acknowledgements.js';
 import { isError } from '../../../commands/replies.js';
 import { integer } from '../../../commands/syntax.js';
@@ -24,7 +25,7 @@ function holdersOf(keyspace: Keyspace): () => number {
     return () => Math.min(...counts.map((count) => count()));
   }
   const { engine } = statusOf(keyspace);
-  if (engine.engine === 'raft' || engine.engine === 'semisync') {
+  if (hasLeader(engine)) {
     const target = engine.commitIndex;
     return () => followersAt(keyspace, target);
   }

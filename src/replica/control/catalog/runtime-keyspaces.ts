@@ -305,7 +305,7 @@ export class RuntimeKeyspaces implements SystemControl {
     const config = topology.keyspaces.find(
       ({ name, placement }) => placement !== undefined && !group.records.some(({ config }) => config.name === name),
     );
-    if (config === undefined || this.#placing || group.member.raft.role !== 'leader') return;
+    if (config === undefined || this.#placing || !group.member.isLeader) return;
     this.#placing = true;
     void this.#place(config);
   }

@@ -1,6 +1,6 @@
 import { groupId, type GroupId, type ReplicaId } from '../../../base/brand.js';
 import { parseDatabaseName } from '../../../base/databases.js';
-import { coreOf, isLeaderless, type AnyMember } from '../../groups/any-member.js';
+import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import type { Leadership, Wisher } from './leadership.js';
 import { groupBetween, childGroupsOf, SYSTEM_GROUP, type PlacedRecord } from '../metadata/records.js';
 
@@ -40,7 +40,7 @@ export class ChildElections {
       if (next?.config.partitions !== 2 * record.config.partitions) continue;
       for (let partition = 0; partition < record.config.partitions; partition++) {
         const member = this.#members.get(groupBetween(record, partition, self));
-        if (member === undefined || isLeaderless(member) || coreOf(member)?.role !== 'leader') continue;
+        if (member === undefined || isLeaderless(member) || !member.isLeader) continue;
         for (const group of childGroupsOf(record, partition)) this.#due.set(group, { sinceMs: nowMs, attempts: 0 });
       }
     }
@@ -67,7 +67,7 @@ export class ChildElections {
     for (const [group, { attempts, sinceMs }] of this.#due) {
       const member = this.#members.get(group);
       const waitMs = CAMPAIGN_DELAYS_MS[attempts];
-      const isLed = member === undefined || isLeaderless(member) || (coreOf(member)?.leader ?? null) !== null;
+      const isLed = member === undefined || isLeaderless(member) || member.leader !== null;
       if (isLed || waitMs === undefined) this.#due.delete(group);
       else if (nowMs - sinceMs >= waitMs) {
         this.#due.set(group, { sinceMs, attempts: attempts + 1 });

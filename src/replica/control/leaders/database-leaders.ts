@@ -41,16 +41,14 @@ export class DatabaseLeaders {
     }
   }
 
-  #followSemisync({ core }: SemisyncMember, member: SemisyncMember): void {
-    if (core?.role !== 'leader' || member.core?.role === 'leader') return;
+  #followSemisync(like: SemisyncMember, member: SemisyncMember): void {
     // A leader that is cut off may have been replaced.
-    const { available, writeQuorum } = core.status();
-    if (available >= writeQuorum) this.#parts.leadership.wish(member, 'database', this.#parts.self);
+    if (like.canCommit && !member.isLeader) this.#parts.leadership.wish(member, 'database', this.#parts.self);
   }
 
   #followRaft({ raft }: RaftMember, member: RaftMember, nowMs: number): void {
     const { group } = member;
-    if (member.raft.role !== 'leader' || raft.role === 'leader' || raft.leader === null) {
+    if (!member.isLeader || raft.role === 'leader' || raft.leader === null) {
       this.#apartSinceMs.delete(group);
       return;
     }

@@ -13,7 +13,7 @@ export function preferLeaders(
     for (const [partition, preferred] of record.leaders.entries()) {
       if (preferred === null || preferred === self || isReturning(preferred)) continue;
       const member = members.get(groupBetween(record, partition, self));
-      if (member?.engine === 'raft' && member.raft.role === 'leader') leadership.wish(member, 'placement', preferred);
+      if (member?.engine === 'raft' && member.isLeader) leadership.wish(member, 'placement', preferred);
     }
   }
 }

@@ -1,11 +1,9 @@
 import type { GroupId, ReplicaId } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
-import type { AnyMember } from '../../groups/any-member.js';
+import type { AnyMember, OrderedGroupMember } from '../../groups/any-member.js';
 import type { RaftMember } from '../../groups/raft/member.js';
 import type { SemisyncMember } from '../../groups/semisync/member.js';
 import { RULES, wantedLeader, type Reason, type Rule, type Wish } from './wishes.js';
-
-type Ordered = RaftMember | SemisyncMember;
 
 export interface LeadershipOptions {
   readonly self: ReplicaId;
@@ -34,14 +32,14 @@ interface Attempts {
  */
 export class Leadership {
   readonly #options: LeadershipOptions;
-  readonly #attempts = new WeakMap<Ordered, Attempts>();
+  readonly #attempts = new WeakMap<OrderedGroupMember, Attempts>();
 
   constructor(options: LeadershipOptions) {
     this.#options = options;
   }
 
   /** States that `leader` should lead the member's group. A failed attempt is repeated only when the wish is stated again. */
-  wish(member: Ordered, reason: Reason, leader: ReplicaId): void {
+  wish(member: OrderedGroupMember, reason: Reason, leader: ReplicaId): void {
     const { clock, self } = this.#options;
     const nowMs = clock.monotonicMs();
     const attempts = this.#attempts.get(member) ?? { wishes: new Map(), endedMs: new Map(), isPromoting: false };
@@ -62,7 +60,7 @@ export class Leadership {
    * member never `givesUp` to a rival, because nothing would repeat the promotion if that rival failed.
    */
   #promote(member: SemisyncMember, reason: Reason, attempts: Attempts, givesUp: boolean): void {
-    if (attempts.isPromoting || member.core?.role === 'leader') return;
+    if (attempts.isPromoting || member.isLeader) return;
     attempts.isPromoting = true;
     const end = (): void => {
       attempts.isPromoting = false;

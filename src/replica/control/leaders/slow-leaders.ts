@@ -1,5 +1,5 @@
 import { parseGroupId, type ReplicaId } from '../../../base/brand.js';
-import { coreOf, isLeaderless } from '../../groups/any-member.js';
+import { isLeaderless } from '../../groups/any-member.js';
 import type { Wisher } from './leadership.js';
 
 export interface SlowLeaderParts extends Wisher {
@@ -14,14 +14,14 @@ export function relieveSlowLeaders(parts: SlowLeaderParts, slow: readonly Replic
   if (slow.length === 0) return;
   for (const member of parts.members.values()) {
     if (isLeaderless(member) || member.closed) continue;
-    const leader = coreOf(member)?.leader ?? null;
+    const { leader } = member;
     if (leader === null || !slow.includes(leader)) continue;
     const { keyspace, partition } = parseGroupId(member.group);
     // The clients of a manually promoted leader may know only its address, and a follower refuses their writes.
     if (member.engine === 'semisync' && parts.isManual(keyspace)) continue;
     const able = member.memberships.latest.membership.voters
       .filter((id) => !slow.includes(id) && parts.isAvailable(id))
-      .filter((id) => member.engine !== 'raft' || member.raft.keepsUp(id))
+      .filter((id) => member.mayHandOverTo(id))
       .toSorted();
     const successor = able[partition % able.length];
     if (successor !== undefined) parts.leadership.wish(member, 'slowDisk', successor);

@@ -1,12 +1,9 @@
 import { parseGroupId, type GroupId } from '../../../base/brand.js';
 import type { Topology } from '../../../config/topology.js';
-import type { MemberMap } from '../../groups/any-member.js';
+import type { MemberMap, OrderedGroupMember } from '../../groups/any-member.js';
 import { isOfRecord } from '../../groups/groups.js';
 import type { RaftMember } from '../../groups/raft/member.js';
-import type { SemisyncMember } from '../../groups/semisync/member.js';
 import { SYSTEM_GROUP } from '../metadata/records.js';
-
-type VotingMember = RaftMember | SemisyncMember;
 
 export interface FirstKeyspaceOptions {
   readonly members: MemberMap;
@@ -22,14 +19,14 @@ export interface FirstKeyspaceOptions {
  */
 export class FirstKeyspace {
   readonly #options: FirstKeyspaceOptions;
-  #found: { readonly version: number; readonly groups: readonly VotingMember[] } | null = null;
+  #found: { readonly version: number; readonly groups: readonly OrderedGroupMember[] } | null = null;
 
   constructor(options: FirstKeyspaceOptions) {
     this.#options = options;
   }
 
   /** The first of `groups`. After a missed split it is an empty child until its snapshot arrives, and the system group stands in. */
-  get member(): VotingMember | undefined {
+  get member(): OrderedGroupMember | undefined {
     const first = this.groups[0];
     if (first?.membershipStatus !== 'unknown' || !isOfRecord(first.group)) return first;
     const system = this.#options.members.get(SYSTEM_GROUP);
@@ -40,13 +37,13 @@ export class FirstKeyspace {
    * The topology's Raft groups that every replica has held from the start, or else the system group, or else the semisync
    * groups. The list is cached, because a replica may have hundreds of groups.
    */
-  get groups(): readonly VotingMember[] {
+  get groups(): readonly OrderedGroupMember[] {
     const { version } = this.#options.members;
     if (this.#found?.version !== version) this.#found = { version, groups: this.#find() };
     return this.#found.groups;
   }
 
-  #find(): readonly VotingMember[] {
+  #find(): readonly OrderedGroupMember[] {
     const options = this.#options;
     const { members, topology } = options;
     const all = [...members.values()].filter((member) => member.engine === 'raft');

@@ -93,7 +93,7 @@ export class MemberRequests implements MemberControl {
 
   #waitOf(situation: Situation, intent: Intent): Wait {
     const { group, replica } = this.#options;
-    if (group.member.raft.leader === null) {
+    if (group.member.leader === null) {
       const { voters } = group.member.memberships.latest.membership;
       if (2 * voters.filter(situation.isUp).length > voters.length) return { waitsFor: 'the election of a leader' };
       return { waitsFor: `a majority of the voters, which ${replica.self} does not reach`, isBlocked: true };

@@ -4,14 +4,12 @@ import type { Clock } from '../../../base/clock.js';
 import type { Logger } from '../../../base/logger.js';
 import type { Candidate } from '../../../cluster/planner/types.js';
 import { UNKNOWN_MEMBERSHIP, type Membership } from '../../../engines/raft/membership.js';
-import { ownerOf } from '../../../engines/semisync/ballot.js';
 import type { PeerLinkStatus } from '../../../transport/transport.js';
 import { ENGINE_CAPABILITIES } from '../../capabilities.js';
 import type { Departure, Removals } from '../../departure.js';
 import type { DiskRooms } from '../../disks/disk-rooms.js';
-import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
+import { isLeaderless, type AnyMember, type OrderedGroupMember } from '../../groups/any-member.js';
 import type { RaftMember } from '../../groups/raft/member.js';
-import type { SemisyncMember } from '../../groups/semisync/member.js';
 import type { MembershipRequest } from '../../router.js';
 import type { Leadership } from '../leaders/leadership.js';
 import { readReplacements } from '../repair/incarnations.js';
@@ -37,8 +35,6 @@ import { isQueued, verdictOn, type Advance } from './stages.js';
 
 /** The timeout of one change, after which the group tries another unless this one progresses. A semisync addition includes the catch-up. */
 const CHANGE_MS = { raft: 2000, semisync: 10_000 } as const;
-
-type Ordered = RaftMember | SemisyncMember;
 
 /** A change of one replica's role, with the index that the replica had stored when it began. */
 interface Attempt {
@@ -196,16 +192,15 @@ export class Reconciler {
     );
     for (const state of situation.groups) {
       if (this.#options.serves?.(state.group) === false) continue;
-      const member = members.get(state.group) as Ordered;
+      const member = members.get(state.group) as OrderedGroupMember;
       this.#wishSuccessor(situation, state, member);
       this.#steps.run(state.group, () => this.#change(situation, state, member));
     }
     if (system.caughtUp) this.#steps.run('intents', () => this.#report(situation) ?? this.#coordinate(situation));
   }
 
-  #change(situation: Situation, state: GroupState, member: Ordered): Promise<unknown> | null {
-    if (member.engine === 'raft' ? member.raft.leader !== this.#options.self : member.core?.role !== 'leader')
-      return null;
+  #change(situation: Situation, state: GroupState, member: OrderedGroupMember): Promise<unknown> | null {
+    if (!member.isLeader) return null;
     const last = this.#attempts.get(member);
     // A semisync group has one learner, so a turn to another change would restart the learner's copy.
     const isProgressing =
@@ -222,7 +217,7 @@ export class Reconciler {
   }
 
   /** Wishes the leadership of a group off a departing replica. */
-  #wishSuccessor(situation: Situation, state: GroupState, member: Ordered): void {
+  #wishSuccessor(situation: Situation, state: GroupState, member: OrderedGroupMember): void {
     const successor = successorIn(situation, state);
     if (successor === null || state.leader === null) return;
     // An outdated replica may show a removal that was withdrawn.
@@ -231,7 +226,7 @@ export class Reconciler {
   }
 
   #coordinate(situation: Situation): Promise<unknown> | null {
-    if (this.#options.system.raft.leader !== this.#options.self) return null;
+    if (this.#options.system.leader !== this.#options.self) return null;
     for (const intent of situation.intents.list) {
       const verdict = verdictOn(situation, intent);
       if ('next' in verdict) return this.#store(situation, intent, verdict);
@@ -258,7 +253,7 @@ export class Reconciler {
     return [...members.values()].every((member) =>
       isLeaderless(member)
         ? member.isServing
-        : member.engine === 'semisync' || member.caughtUp || member.raft.leader === null,
+        : member.engine === 'semisync' || member.caughtUp || member.leader === null,
     );
   }
 
@@ -295,20 +290,12 @@ export class Reconciler {
   }
 }
 
-function stateOf(member: Ordered): GroupState {
-  const { engine, group } = member;
-  const { committed, latest } = member.memberships;
-  const { index, membership } = committed;
-  const { keyspace } = parseGroupId(group);
+function stateOf(member: OrderedGroupMember): GroupState {
+  const { committedMembership: membership, engine, group, lastLeader: leader, writeQuorum } = member;
+  const {
+    committed: { index },
+    latest,
+  } = member.memberships;
   const isSettled = index === latest.index && membership.outgoing.length === 0;
-  if (member.engine === 'raft')
-    return { group, keyspace, engine, index, isSettled, membership, leader: member.raft.leader, writeQuorum: 0 };
-  const { core } = member;
-  const slots = core?.members().latest.members?.slots ?? [];
-  const newest = core?.termOf(core.lastIndex) ?? null;
-  const leader = core?.leader ?? (newest === null ? null : ownerOf(slots, newest));
-  // A former member keeps its slot, and is never added again (rule M3).
-  const removed = slots.filter((id) => !latest.membership.voters.includes(id));
-  const writeQuorum = core?.status().writeQuorum ?? 0;
-  return { group, keyspace, engine, index, isSettled, membership: { ...membership, removed }, leader, writeQuorum };
+  return { group, keyspace: parseGroupId(group).keyspace, engine, index, isSettled, membership, leader, writeQuorum };
 }

@@ -1,13 +1,10 @@
 import type { GroupId, ReplicaId } from '../../../base/brand.js';
 import type { Topology } from '../../../config/topology.js';
 import type { Membership } from '../../../engines/raft/membership.js';
-import { coreOf, isLeaderless, type MemberMap } from '../../groups/any-member.js';
+import { isLeaderless, type MemberMap, type OrderedGroupMember } from '../../groups/any-member.js';
 import type { RaftMember } from '../../groups/raft/member.js';
 import type { MembershipStatus } from '../../groups/raft/membership-effect.js';
-import type { SemisyncMember } from '../../groups/semisync/member.js';
 import type { FirstKeyspace } from '../legacy/first-keyspace.js';
-
-type VotingMember = RaftMember | SemisyncMember;
 
 export interface RosterOptions {
   readonly members: MemberMap;
@@ -30,14 +27,14 @@ export class Roster {
   #ids: readonly ReplicaId[] = [];
   #keepsAbsent = false;
   #isUpgraded = false;
-  #counting: { readonly version: number; readonly groups: readonly VotingMember[] } | null = null;
+  #counting: { readonly version: number; readonly groups: readonly OrderedGroupMember[] } | null = null;
 
   constructor(options: RosterOptions) {
     this.#options = options;
     this.#listed = options.topology.replicas.map(({ id }) => id);
   }
 
-  get #source(): VotingMember | undefined {
+  get #source(): OrderedGroupMember | undefined {
     const { system } = this;
     if (system !== null && !this.#isUpgraded) {
       const isNew = [system, this.#options.firstKeyspace.member].every((each) => each?.membershipStatus === 'unknown');
@@ -84,7 +81,7 @@ export class Roster {
     const source = this.#source;
     if (source === undefined) return 'follower';
     if (!source.caughtUp) return null;
-    return coreOf(source)?.leader === self ? 'leader' : 'follower';
+    return source.leader === self ? 'leader' : 'follower';
   }
 
   get ownStatus(): MembershipStatus {
@@ -96,7 +93,7 @@ export class Roster {
    * The unplaced groups with a leader. A removed replica stays connected until it has left all of these, because its copy
    * counts in their quorums. A keyspace that is being rebuilt replays old memberships, and is left out.
    */
-  get counting(): readonly VotingMember[] {
+  get counting(): readonly OrderedGroupMember[] {
     const { members } = this.#options;
     if (this.#counting?.version !== members.version) {
       const groups = [...members.values()]
@@ -108,7 +105,7 @@ export class Roster {
   }
 
   /** See FirstKeyspace.groups. */
-  get voting(): readonly VotingMember[] {
+  get voting(): readonly OrderedGroupMember[] {
     return this.#options.firstKeyspace.groups;
   }
 }

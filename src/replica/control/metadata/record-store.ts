@@ -1,7 +1,7 @@
 import { KvorumError } from '../../../base/errors/error.js';
 import type { Command, CommandResult, KvReader, Operation } from '../../../kv/types.js';
+import type { OrderedGroupMember } from '../../groups/any-member.js';
 import type { RaftMember } from '../../groups/raft/member.js';
-import type { SemisyncMember } from '../../groups/semisync/member.js';
 import {
   guardOf,
   replacement,
@@ -23,7 +23,7 @@ export class RecordStore {
 
   /** Whether this replica leads the system group, and so makes the decisions that need a single coordinator. */
   get leads(): boolean {
-    return this.#system.raft.role === 'leader';
+    return this.#system.isLeader;
   }
 
   /** Checks by a linearizable read that the record is the cluster's latest, not only the latest applied here. */
@@ -74,10 +74,7 @@ export class RecordStore {
 }
 
 /** Submits a command and resolves when it is applied here. There is no retry: callers re-read the state instead. */
-export function submitTo(
-  { writes }: Pick<RaftMember | SemisyncMember, 'writes'>,
-  command: Command,
-): Promise<CommandResult> {
+export function submitTo({ writes }: Pick<OrderedGroupMember, 'writes'>, command: Command): Promise<CommandResult> {
   return new Promise((resolve, reject) => {
     const waiter = {
       onPut: () => undefined, // Not called: every operation has a condition.

@@ -1,5 +1,6 @@
 import { Buffer } from 'node:buffer';
 import { groupId, parseGroupId, type GroupId, type ReplicaId, type Revision, type Term } from '../../../base/brand.js';
+import { hasLeader } from '../../../base/engines.js';
 import { LIMITS } from '../../../base/limits.js';
 import type { Assignment } from '../../../cluster/planner/types.js';
 import { KEYSPACES_MAX } from '../../../config/options.js';
@@ -321,7 +322,7 @@ export function startOf(record: KeyspaceRecord, partition: number, self: Replica
   const comes = moves.some((move) => move.partition === partition && !move.arrived && move.to === self);
   const floor = moved[partition]?.floor;
   const shared = { comes, ...(floor !== undefined && { floor }) };
-  const isLeaderless = config.engine === 'lww' || config.engine === 'causal';
+  const isLeaderless = !hasLeader(config);
   if (isLeaderless) return { ...shared, membership: among(membership, participantsOf(record, partition)) };
   if (isInMemory && !comes && assignment !== undefined) {
     return { membership: among(membership, assignment[partition] ?? []) };

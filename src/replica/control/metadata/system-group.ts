@@ -8,7 +8,7 @@ import { withReadsInForce } from '../../../config/stored-reads.js';
 import type { KeyspaceConfig, OrderedKeyspaceConfig, Topology } from '../../../config/topology.js';
 import { UNKNOWN_MEMBERSHIP, type Membership } from '../../../engines/raft/membership.js';
 import type { Storage } from '../../../storage/storage.js';
-import { coreOf, isLeaderless, type AnyMember } from '../../groups/any-member.js';
+import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import { isOfRecord, type MemberStart } from '../../groups/groups.js';
 import { RaftKeyspace, type KeyspaceOptions } from '../../groups/raft/keyspace.js';
 import type { RaftMember } from '../../groups/raft/member.js';
@@ -240,7 +240,7 @@ export class SystemGroup {
     const ageMs = this.#options.clock.monotonicMs() - (this.#createdMs.get(record.config.name) ?? -Infinity);
     if (ageMs < BEGINNING_MS) return true;
     if (isLeaderless(member)) return member.status().state === 'starting' && member.reader.size === 0;
-    return coreOf(member)?.term === 0;
+    return member.term === 0;
   }
 
   /** The placed partitions that cannot go on with the holders that are up. */

@@ -1,9 +1,9 @@
 /** The groups from which `kvorum recover` goes on, at whatever step of a split the survivor has stopped. */
 import { logIndex, term, type GroupId } from '../../../base/brand.js';
+import { hasLeader } from '../../../base/engines.js';
 import { systemScheduler } from '../../../base/scheduler.js';
 import { votersOnly, type Membership } from '../../../engines/raft/membership.js';
 import { KvStateMachine } from '../../../state-machine/index.js';
-import { hasLeader } from '../founding/declared/declarations.js';
 import { groupBetween, groupsOfRecord, preparedGroups, type PlacedRecord } from '../metadata/records.js';
 import {
   childPosition,

@@ -7,6 +7,7 @@
  */
 import type { GroupId, ReplicaId } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
+import { hasLeader } from '../../../base/engines.js';
 import type { Logger } from '../../../base/logger.js';
 import type { Candidate } from '../../../cluster/planner/types.js';
 import type { Topology } from '../../../config/topology.js';
@@ -181,9 +182,7 @@ export class DeadReplicas {
     return (record.assignment ?? []).flatMap((holders, partition) => {
       if (!holders.some((id) => unreachable.includes(id))) return [];
       const member = members.get(groupBetween(record, partition, self));
-      if (member?.engine !== 'semisync' || member.core?.role !== 'leader') return [];
-      const { available, writeQuorum } = member.core.status();
-      return available >= writeQuorum ? partitionKey(record, partition) : [];
+      return member !== undefined && hasLeader(member) && member.canCommit ? partitionKey(record, partition) : [];
     });
   }
 

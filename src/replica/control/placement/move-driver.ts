@@ -10,11 +10,11 @@
  * its revision. A replica with an outdated record therefore cannot undo a later step.
  */
 import type { GroupId, ReplicaId } from '../../../base/brand.js';
+import { hasLeader } from '../../../base/engines.js';
 import type { Logger } from '../../../base/logger.js';
 import type { Membership } from '../../../engines/raft/membership.js';
-import { coreOf, isLeaderless, type AnyMember } from '../../groups/any-member.js';
+import { isLeaderless, type AnyMember, type OrderedGroupMember } from '../../groups/any-member.js';
 import type { LeaderlessMember } from '../../groups/leaderless/member.js';
-import type { RaftMember } from '../../groups/raft/member.js';
 import type { SemisyncMember } from '../../groups/semisync/member.js';
 import { membershipStatusOf } from '../../groups/raft/membership-effect.js';
 import type { MembershipRequest } from '../../router.js';
@@ -81,20 +81,20 @@ export class MoveDriver {
   /** Starts the next step of a move; null if this replica has nothing to do now. */
   #stepOf(record: PlacedRecord, move: PartitionMove): Promise<unknown> | null {
     const { members, self } = this.#options;
-    const isLed = record.config.engine !== 'lww' && record.config.engine !== 'causal';
+    const isLed = hasLeader(record.config);
     if (!isLed && move.arrived && this.#isGone(move.from)) return this.#left(record, move);
     if (!isLed && this.#options.store.leads && isUnwanted(record, move)) return this.#abandoned(record, move);
     const member = members.get(groupBetween(record, move.partition, self));
     if (member === undefined) return null;
     if (isLeaderless(member)) return this.#leaderless(record, move, member);
     if (member.engine === 'semisync') this.#wishSuccessor(record, move, member);
-    return coreOf(member)?.role === 'leader' ? this.#led(record, move, member) : null;
+    return member.isLeader ? this.#led(record, move, member) : null;
   }
 
   /** A semisync leader cannot remove itself. Its successor is the move's destination, or else the first remaining holder. */
   #wishSuccessor({ assignment }: PlacedRecord, move: PartitionMove, member: SemisyncMember): void {
     const successor = move.to ?? assignment?.[move.partition]?.[0];
-    if (move.arrived && successor !== undefined && member.core?.leader === move.from)
+    if (move.arrived && successor !== undefined && member.leader === move.from)
       this.#options.leadership.wish(member, 'partitionMove', successor);
   }
 
@@ -125,7 +125,7 @@ export class MoveDriver {
    * The leader's step: add the destination as a learner, promote it (semisync adds a voter directly), remove the
    * source.
    */
-  #led(record: PlacedRecord, move: PartitionMove, member: RaftMember | SemisyncMember): Promise<unknown> | null {
+  #led(record: PlacedRecord, move: PartitionMove, member: OrderedGroupMember): Promise<unknown> | null {
     const { committed, latest } = member.memberships;
     if (committed.index !== latest.index || committed.membership.outgoing.length > 0) return null;
     const { membership } = committed;
@@ -152,18 +152,18 @@ export class MoveDriver {
   }
 
   /** A removed member learns of no further commit, so the source first answers its writes in flight. */
-  async #removeSource(record: PlacedRecord, member: RaftMember | SemisyncMember, replica: ReplicaId): Promise<void> {
+  async #removeSource(record: PlacedRecord, member: OrderedGroupMember, replica: ReplicaId): Promise<void> {
     if (member.engine === 'raft') await new Promise<void>((resolve) => member.drainer.drain(replica, resolve));
-    if (coreOf(member)?.role === 'leader') await this.#change(record, member, { op: 'remove', replica });
+    if (member.isLeader) await this.#change(record, member, { op: 'remove', replica });
   }
 
   /**
    * Changes the membership only if the record is current: an outdated one would re-add a replica that has left and is
    * deleting the data it would acknowledge. While the term is unchanged, no other replica takes the next step.
    */
-  async #change(record: PlacedRecord, member: RaftMember | SemisyncMember, request: MembershipRequest): Promise<void> {
-    const term = coreOf(member)?.term;
-    if (!(await this.#options.store.isCurrent(record)) || coreOf(member)?.term !== term) return;
+  async #change(record: PlacedRecord, member: OrderedGroupMember, request: MembershipRequest): Promise<void> {
+    const { term } = member;
+    if (!(await this.#options.store.isCurrent(record)) || member.term !== term) return;
     await member.changeMembership(request, CHANGE_MS);
   }
 
@@ -181,8 +181,8 @@ export class MoveDriver {
 }
 
 /** The leader's commit position, recorded as the move's floor; null if it has not committed anything yet. */
-export function floorOf(member: RaftMember | SemisyncMember): Moved['floor'] | null {
-  const core = coreOf(member);
+export function floorOf(member: OrderedGroupMember): Moved['floor'] | null {
+  const { core } = member;
   const index = core?.commitIndex;
   const term = index === undefined ? null : (core?.termOf(index) ?? null);
   return index === undefined || term === null ? null : { index, term };

@@ -11,9 +11,8 @@ import type { Topology } from '../../../config/topology.js';
 import type { LogPosition } from '../../../engines/log/log.js';
 import type { Membership } from '../../../engines/raft/membership.js';
 import { isDamage } from '../../damage-errors.js';
-import { coreOf, isLeaderless, type AnyMember } from '../../groups/any-member.js';
+import { isLeaderless, type AnyMember, type OrderedGroupMember } from '../../groups/any-member.js';
 import type { RaftMember } from '../../groups/raft/member.js';
-import type { SemisyncMember } from '../../groups/semisync/member.js';
 import type { UnavailablePartition } from '../../system-control.js';
 import type { Leadership } from '../leaders/leadership.js';
 import { diagnose, holdersIn, narrowed, readStallReport, recoveryOf, refilled, stallKey, stallReport, withRecovery, type Presence } from './lost-majorities.js'; // prettier-ignore
@@ -51,8 +50,6 @@ export interface PartitionRecoveryOptions {
   /** Whether the replica is connected; true for this replica itself. */
   isUp(replica: ReplicaId): boolean;
 }
-
-type Ordered = RaftMember | SemisyncMember;
 
 export class PartitionRecovery {
   readonly #options: PartitionRecoveryOptions;
@@ -156,7 +153,7 @@ export class PartitionRecovery {
   }
 
   /** Whether the member has a copy of the partition. The destination of a move may have none yet. */
-  #hasCopy(record: PlacedRecord, member: Ordered): boolean {
+  #hasCopy(record: PlacedRecord, member: OrderedGroupMember): boolean {
     const { lost } = this.#options;
     const hasOnlyParent = this.#options.hasOnlyParent(record, parseGroupId(member.group).partition);
     const isKnown = member.logEnd.index > 0 || member.membershipStatus === 'voter' || hasOnlyParent;
@@ -196,7 +193,7 @@ export class PartitionRecovery {
    */
   #accepted(
     record: PlacedRecord,
-    { member, recovery }: { readonly member: Ordered; readonly recovery: Recovery },
+    { member, recovery }: { readonly member: OrderedGroupMember; readonly recovery: Recovery },
     revision: Revision,
   ): ReturnType<typeof narrowed> {
     const { partition, survivor } = recovery;
@@ -205,7 +202,7 @@ export class PartitionRecovery {
     return withRecovery(narrowed(record, partition, [survivor], revision), partition, { ...recovery, isAlone: true });
   }
 
-  #isAlone(member: Ordered, { recoveredAt }: PlacedRecord): boolean {
+  #isAlone(member: OrderedGroupMember, { recoveredAt }: PlacedRecord): boolean {
     const { committed, latest } = member.memberships;
     const { members } = latest.membership;
     const isOnlyMember = committed.index === latest.index && members.every(({ id }) => id === this.#options.self);
@@ -216,7 +213,7 @@ export class PartitionRecovery {
    * The record must be durable here, since it keeps the former peers out after a restart. It must also be current: a later one
    * may have given the group new members.
    */
-  async #continueAlone(record: PlacedRecord, members: readonly Ordered[]): Promise<void> {
+  async #continueAlone(record: PlacedRecord, members: readonly OrderedGroupMember[]): Promise<void> {
     const { store } = this.#options;
     await store.persist();
     if (!(await store.isCurrent(record))) return;
@@ -235,13 +232,13 @@ export class PartitionRecovery {
    */
   #finish(
     record: PlacedRecord,
-    own: readonly { readonly member: Ordered; readonly recovery: Recovery }[],
+    own: readonly { readonly member: OrderedGroupMember; readonly recovery: Recovery }[],
   ): Promise<unknown> | null {
     const { leadership, logger, self, store } = this.#options;
     let next: ReturnType<typeof refilled> = record;
     const ended: GroupId[] = [];
     for (const { member, recovery } of own) {
-      const core = coreOf(member);
+      const { core } = member;
       const floor = floorOf(member);
       if (core?.role === 'leader' && floor?.term === core.term) {
         next = refilled(next, recovery.partition, recovery.refill, floor);
@@ -255,14 +252,11 @@ export class PartitionRecovery {
 }
 
 /** Whether the member needs peers to elect a leader, or leads a semisync group without a write quorum. */
-function isStalled(member: Ordered): boolean {
+function isStalled(member: OrderedGroupMember): boolean {
   const { outgoing, voters } = member.memberships.latest.membership;
   const isSoleVoter = member.membershipStatus === 'voter' && voters.length === 1 && outgoing.length === 0;
-  if (member.engine === 'raft') return member.raft.leader === null && !isSoleVoter;
-  const { core } = member;
+  if (member.isLeader) return !member.canCommit;
   // Under manual promotion even a sole voter may wait for an operator.
-  if (core === null || core.role === 'follower') return (core?.leader ?? null) === null;
-  if (core.role !== 'leader') return core.leader === null && !isSoleVoter;
-  const { available, writeQuorum } = core.status();
-  return available < writeQuorum;
+  const electsItself = isSoleVoter && (member.engine === 'raft' || (member.core?.role ?? 'follower') !== 'follower');
+  return member.leader === null && !electsItself;
 }

@@ -3,7 +3,7 @@ import type { GroupId, LogIndex, ReplicaId, Term } from '../../../base/brand.js'
 import type { Prng } from '../../../base/prng.js';
 import type { DigestMessage, DigestRequest, DigestResponse } from '../../../engines/messages.js';
 import { PAGE_BYTES, type PageDigest } from '../../../kv/page-digest.js';
-import { coreOf, isLeaderless, type AnyMember } from '../../groups/any-member.js';
+import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import type { RepairStatus } from '../../repair-status.js';
 import { ComparedCopies, isCopy, votersOf, type ComparedCopiesOptions } from './compared-copies.js';
 import { requestId } from './rebuilds.js';
@@ -125,7 +125,7 @@ export class Comparison {
     if (isLeaderless(member)) return peers.every((peer) => self < peer);
     const { committed, latest } = member.memberships;
     const isChanging = committed.index !== latest.index || latest.membership.outgoing.length > 0;
-    return coreOf(member)?.role === 'leader' && !isChanging && member.reader.closed === 0;
+    return member.isLeader && !isChanging && member.reader.closed === 0;
   }
 
   #peersOf(member: AnyMember): readonly ReplicaId[] {

@@ -5,7 +5,7 @@ import { KvorumError } from '../../../base/errors/error.js';
 import type { Logger } from '../../../base/logger.js';
 import type { Prng } from '../../../base/prng.js';
 import type { RebuildRequest, RebuildResponse } from '../../../engines/messages.js';
-import { coreOf, isLeaderless, type AnyMember } from '../../groups/any-member.js';
+import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import type { LeaderlessMember } from '../../groups/leaderless/member.js';
 import { isReplicated } from '../placement/handover.js';
 import { SYSTEM_GROUP } from '../metadata/records.js';
@@ -231,7 +231,7 @@ function keepsQuorumWrites({ core, kv, writes }: LeaderlessMember, { sound }: Da
 }
 
 function isLeader(member: AnyMember): boolean {
-  return !isLeaderless(member) && coreOf(member)?.role === 'leader';
+  return !isLeaderless(member) && member.isLeader;
 }
 
 /** Whether a halted member has answered its writes and handed over its leadership, or has had the time for it. */

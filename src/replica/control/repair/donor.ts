@@ -3,9 +3,7 @@ import { dotsOf } from '../../../engines/leaderless/vector.js';
 import type { RebuildRequest, RebuildResponse } from '../../../engines/messages.js';
 import { UNKNOWN_MEMBERSHIP } from '../../../engines/raft/membership.js';
 import { membershipCodec } from '../../../wire/membership-codec.js';
-import { coreOf, isLeaderless, type AnyMember } from '../../groups/any-member.js';
-import type { RaftMember } from '../../groups/raft/member.js';
-import type { SemisyncMember } from '../../groups/semisync/member.js';
+import { isLeaderless, type AnyMember, type OrderedGroupMember } from '../../groups/any-member.js';
 import type { Leadership } from '../leaders/leadership.js';
 import { survivingLogOf } from './joint-floor.js';
 import { mayHaveLed } from './only-copies.js';
@@ -62,7 +60,7 @@ export class Donor {
       const founders = membershipCodec.encode(UNKNOWN_MEMBERSHIP);
       return this.#options.send(member.group, { ...head, ...NO_FLOOR, founders, vector: dotsOf(member.kv.vector) });
     }
-    const leader = coreOf(member)?.leader ?? null;
+    const { leader } = member;
     // A silent member drops the chunks of a snapshot, whose stream would otherwise stall until its timeout.
     const restarts = this.#hasRejoined(member, request) && leader === this.#options.self;
     if (!isDamaged && (restarts || leader === from || member.countsBeyond(from, lastIndex))) member.forget(from);
@@ -132,8 +130,8 @@ export class Donor {
    * The leader's term, and the rejoin floor once a quorum without the requester has confirmed that term (rule M10). A member
    * of every quorum needs no confirmation, and states only what a crash cannot take from it.
    */
-  #floorFor(member: RaftMember | SemisyncMember, { from, id, isDamaged, needsFloor }: RebuildRequest): StatedFloor {
-    const core = coreOf(member);
+  #floorFor(member: OrderedGroupMember, { from, id, isDamaged, needsFloor }: RebuildRequest): StatedFloor {
+    const { core } = member;
     if (!isDamaged && core?.isInEveryQuorum === true) {
       const { persistedIndex: index, term: ballot } = core;
       const term = core.termOf(index);
@@ -155,7 +153,7 @@ export class Donor {
 }
 
 /** Starts to confirm the member's leadership, as a linearizable read does. The silent requester takes no part. */
-function confirm(member: RaftMember | SemisyncMember, requester: ReplicaId, onFailed: () => void): () => boolean {
+function confirm(member: OrderedGroupMember, requester: ReplicaId, onFailed: () => void): () => boolean {
   if (member.engine === 'semisync') {
     const round = member.core?.nextRound ?? Number.POSITIVE_INFINITY;
     return () => member.core?.isConfirmedWithout(requester, round) === true;

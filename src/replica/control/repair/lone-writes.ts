@@ -5,7 +5,7 @@
 import type { GroupId, ReplicaId } from '../../../base/brand.js';
 import type { Prng } from '../../../base/prng.js';
 import type { RebuildMessage, RebuildRequest, RebuildResponse } from '../../../engines/messages.js';
-import { coreOf, isLeaderless, type AnyMember } from '../../groups/any-member.js';
+import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import { SYSTEM_GROUP } from '../metadata/records.js';
 import type { IncarnationLinks } from './incarnation-links.js';
 import { answerIn, isInquiry, responseTo, retirementInquiry } from './inquiries.js';
@@ -65,7 +65,7 @@ export class LoneWrites {
       const { outgoing, voters } = member.memberships.latest.membership;
       const isShared = id !== self && (voters.includes(id) || this.#options.isSharedWith(member.group, id));
       // Another leader has every acknowledged write, and objects itself if it is damaged too.
-      const leader = coreOf(member)?.leader ?? self;
+      const leader = member.leader ?? self;
       if (isShared && this.#options.isDamaged(member.group) && (leader === self || !links.isUp(leader)))
         return damagedHolderObstacle(id, this.#options.nameOf(member), self);
       if (member.engine !== 'semisync') continue;

@@ -10,11 +10,9 @@ import { UNKNOWN_MEMBERSHIP } from '../../../engines/raft/membership.js';
 import type { GroupRebuild, RejoinFloor } from '../../../storage/repair-record.js';
 import type { Storage } from '../../../storage/storage.js';
 import { membershipCodec } from '../../../wire/membership-codec.js';
-import { coreOf, isLeaderless, type AnyMember } from '../../groups/any-member.js';
+import { isLeaderless, type AnyMember, type OrderedGroupMember } from '../../groups/any-member.js';
 import { isOfRecord, type MemberStart, type Rejoin } from '../../groups/groups.js';
 import type { LeaderlessMember } from '../../groups/leaderless/member.js';
-import type { RaftMember } from '../../groups/raft/member.js';
-import type { SemisyncMember } from '../../groups/semisync/member.js';
 import { isSplit, preparedGroups, SYSTEM_GROUP } from '../metadata/records.js';
 import type { SystemGroup } from '../metadata/system-group.js';
 import { jointFloor } from './joint-floor.js';
@@ -95,7 +93,7 @@ export class Rebuilds {
   /** Whether the member's rebuild cannot proceed until more peers with a sound copy answer. */
   waitsForPeers(member: AnyMember): boolean {
     if (isLeaderless(member)) return !this.#hasQuorum(member);
-    return this.isSilent(member) || (coreOf(member)?.leader ?? null) === null;
+    return this.isSilent(member) || member.leader === null;
   }
 
   /** The members that are being rebuilt. */
@@ -328,7 +326,7 @@ export class Rebuilds {
   }
 
   /** Whether a checkpoint holds the floor, and with it the initial membership. Starts that checkpoint when it is due. */
-  #holdsFloor(member: RaftMember | SemisyncMember): boolean {
+  #holdsFloor(member: OrderedGroupMember): boolean {
     const floor = this.#rejoinOf(member.group)?.floor;
     const { appliedIndex: index, appliedTerm: term } = member;
     if (floor === undefined || member.closed || term < floor.ballot || isBefore({ index, term }, floor)) return false;
@@ -350,7 +348,7 @@ export class Rebuilds {
     const isSilent = this.isSilent(member);
     const needsFloor = isSilent && this.#options.storage.repair.groups[member.group]?.floor === undefined;
     const lastIndex = isLeaderless(member) ? (0 as LogIndex) : member.logEnd.index;
-    const isLed = isLeaderless(member) || member.engine === 'raft' || (member.core?.leader ?? null) !== null;
+    const isLed = isLeaderless(member) || member.engine === 'raft' || member.leader !== null;
     const asks = (peer: ReplicaId): boolean =>
       isLeaderless(member) ? !vectors.has(peer) || successor === null : isSilent || !isLed;
     this.#options.ask(member.group, (peer) => ({

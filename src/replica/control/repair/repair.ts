@@ -1,5 +1,6 @@
 import { groupLabel, type GroupId, type ReplicaId } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
+import { hasLeader } from '../../../base/engines.js';
 import { isKvorumError, type KvorumError } from '../../../base/errors/error.js';
 import type { Prng } from '../../../base/prng.js';
 import type { KeyspaceConfig } from '../../../config/topology.js';
@@ -423,7 +424,7 @@ export class Repair {
       if (group === SYSTEM_GROUP) throw this.#abandon(error.message);
 
       const log = storage.log.recovered.get(group);
-      this.#rebuilds.begin(group, isOrdered(config) ? endOf(log) : null, config.engine !== 'semisync' || isIntact(log));
+      this.#rebuilds.begin(group, hasLeader(config) ? endOf(log) : null, config.engine !== 'semisync' || isIntact(log));
       // A store closes asynchronously, so one that has opened is set aside by the next start.
       if (this.#hasCheckpoint(group)) throw new RestartToRepair(error.message);
       return this.#createEmpty(group, config, start);
@@ -453,7 +454,7 @@ export class Repair {
     // A silent member gets no snapshot, so this directory has copied the group in a split, and stopped before `onPrepared`.
     // The old directory never voted in it (DESIGN.md, "Splits").
     if (
-      isOrdered(config) &&
+      hasLeader(config) &&
       this.#rebuilds.lacksFloor(group) &&
       (this.#options.storage.checkpoint(group, 'none').mark?.index ?? 0) > 0
     )
@@ -651,10 +652,6 @@ export class Repair {
 /** Whether a running split is writing `group`. */
 function isChildOf(record: PlacedRecord, group: GroupId): boolean {
   return record.splitting !== undefined && preparedGroups(record).includes(group);
-}
-
-function isOrdered({ engine }: KeyspaceConfig): boolean {
-  return engine === 'raft' || engine === 'semisync';
 }
 
 /** Whether a recovered semisync member knew its slot, and had not diverged. */

@@ -20,10 +20,8 @@ import type { Membership } from '../../../engines/raft/membership.js';
 import { closingLevel } from '../../../kv/closing.js';
 import type { Storage } from '../../../storage/storage.js';
 import { isDamage } from '../../damage-errors.js';
-import { coreOf, isLeaderless, type AnyMember } from '../../groups/any-member.js';
+import { isLeaderless, type AnyMember, type OrderedGroupMember } from '../../groups/any-member.js';
 import type { LeaderlessMember } from '../../groups/leaderless/member.js';
-import type { RaftMember } from '../../groups/raft/member.js';
-import type { SemisyncMember } from '../../groups/semisync/member.js';
 import { precopyChildren, finishChildren, type ChildOptions } from './child-checkpoints.js';
 import { isReplicated } from '../placement/handover.js';
 import { submitTo, type RecordStore } from '../metadata/record-store.js';
@@ -243,7 +241,7 @@ export class Splitter {
   }
 
   /** The local members that have not yet applied the reopening after a cancelled split. */
-  #closedMembers(record: PlacedRecord): readonly (RaftMember | SemisyncMember)[] {
+  #closedMembers(record: PlacedRecord): readonly OrderedGroupMember[] {
     const open = closingLevel(attemptOf(record), 0);
     return this.#membersOf(record).flatMap((member) =>
       isLeaderless(member) || (member.reader.closingLevel ?? 0) >= open ? [] : member,
@@ -263,7 +261,7 @@ export class Splitter {
     const closed = this.#closedMembers(record);
     work.isReopened = closed.length === 0;
     for (const member of closed) {
-      if (coreOf(member)?.role !== 'leader') continue;
+      if (!member.isLeader) continue;
       this.#steps.run(`reopen ${member.group}`, () => submitTo(member, closing(closingLevel(attemptOf(record), 0))));
     }
   }
@@ -443,10 +441,10 @@ export class Splitter {
     record: PlacedRecord,
     reports: SplitReports,
     partition: number,
-    member: RaftMember | SemisyncMember,
+    member: OrderedGroupMember,
     mayClose: boolean,
   ): Step | null {
-    const leads = coreOf(member)?.role === 'leader';
+    const leads = member.isLeader;
     const attempt = attemptOf(record);
     const level = member.reader.closingLevel ?? 0;
     // Either the local record is outdated, which makes the cancellation fail, or the parent was reopened by `kvorum recover`
@@ -464,7 +462,7 @@ export class Splitter {
     return leads ? this.#finish(record, reports, partition, member) : null;
   }
 
-  #settle(record: PlacedRecord, partition: number, member: RaftMember | SemisyncMember): Step | null {
+  #settle(record: PlacedRecord, partition: number, member: OrderedGroupMember): Step | null {
     const { committed, latest } = member.memberships;
     if (committed.index !== latest.index || committed.membership.outgoing.length > 0) return null;
     const writeQuorum = member.engine === 'semisync' ? member.core?.status().writeQuorum : undefined;
@@ -478,7 +476,7 @@ export class Splitter {
     record: PlacedRecord,
     { closed, prepared }: SplitReports,
     partition: number,
-    member: RaftMember | SemisyncMember,
+    member: OrderedGroupMember,
   ): Step | null {
     if (closed.includes(partition)) return null;
     if (member.reader.closed === 2) return () => this.#options.store.report(record, { kind: 'closed', partition });

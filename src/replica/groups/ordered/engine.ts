@@ -1,4 +1,5 @@
 import type { LogIndex, ReplicaId, Term } from '../../../base/brand.js';
+import type { OrderedStatus } from '../../../engines/engine.js';
 import type { Entry } from '../../../engines/entry.js';
 import type { TermStart } from '../../../engines/log/term-starts.js';
 import type { EngineMessage } from '../../../engines/messages.js';
@@ -63,6 +64,7 @@ export interface OrderedEngine<Event, Effects extends OrderedEffects> {
   shortage?(): object | null;
   step(event: Event | OrderedEvent): void;
   drain(): Effects;
+  status(): OrderedStatus;
   /** The term of the entry at `index`; null if it is compacted or does not exist yet. */
   termOf(index: LogIndex): Term | null;
   /** The entry at `index`, which must be in the retained log. */

@@ -7,6 +7,7 @@ import {
   type Term,
 } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
+import { followersOf, lacksFollowers } from '../../../engines/engine.js';
 import type { Entry } from '../../../engines/entry.js';
 import { startsUpTo } from '../../../engines/log/term-starts.js';
 import type { EngineMessage, ReplayRequest, ReplayResponse } from '../../../engines/messages.js';
@@ -31,6 +32,7 @@ import type { AppliedChanges } from './changes.js';
 import type { OrderedEffects, OrderedEngine, OrderedEvent, OrderedPersist } from './engine.js';
 import type { FloorGate } from './floor-gate.js';
 import { atKnownLevel, type GroupLevel } from './group-level.js';
+import type { GroupView } from './group-view.js';
 import { IS_CHECKED, type CheckedMessage, type LogCheck } from './log-check.js';
 import type { LogReader } from './log-reader.js';
 import type { HaltableMember } from './ordered-writes.js';
@@ -99,11 +101,9 @@ interface MemberReads {
  *
  * Subclasses add what is specific to an engine. `Extra` is the engine's additional fields in each snapshot chunk.
  */
-export abstract class OrderedMember<
-  Event,
-  Effects extends OrderedEffects,
-  Extra extends object,
-> implements GroupMember {
+export abstract class OrderedMember<Event, Effects extends OrderedEffects, Extra extends object>
+  implements GroupMember, GroupView
+{
   readonly group: GroupId;
   readonly stats: MemberStats;
   abstract readonly writes: MemberWrites;
@@ -186,7 +186,7 @@ export abstract class OrderedMember<
   #hooks(): MemberHooks {
     return {
       core: () => this.core,
-      holders: () => this.holders(),
+      holders: () => this.#holders(),
       committedAt: () => this.committedAt(),
       peers: () => this.peers,
       ledEpoch: () => this.ledEpoch,
@@ -212,14 +212,16 @@ export abstract class OrderedMember<
   }
 
   abstract get memberships(): MembershipPair;
+  abstract get committedMembership(): Membership;
+  abstract get lastLeader(): ReplicaId | null;
+  abstract readonly writeQuorum: number;
+  abstract mayHandOverTo(peer: ReplicaId): boolean;
   /** The group's initial membership; without voters if this member does not know it, or the log has replaced it. */
   abstract get founders(): Membership;
   /** Recreates the engine, which has had no message yet, for a member that has lost its state. */
   abstract rejoin(rejoin: Rejoin): void;
   /** The engine; null until this replica belongs to the group. */
   protected abstract get core(): OrderedEngine<Event, Effects> | null;
-  /** The replication progress of all members; null unless this member leads. */
-  protected abstract holders(): LogHolders | null;
   /** The minimum number of members that hold a committed entry. */
   protected abstract committedAt(): number;
   /** The only term in which snapshots may be sent; null if none may be. */
@@ -279,6 +281,37 @@ export abstract class OrderedMember<
   /** True if the current term is durable here. No message may carry a term that a crash could undo (rule R3). */
   protected isTermDurable(core: OrderedEngine<Event, Effects>): boolean {
     return !this.closed && core.termOf(core.persistedIndex) === core.term;
+  }
+
+  get term(): Term | null {
+    return this.core?.term ?? null;
+  }
+
+  get leader(): ReplicaId | null {
+    return this.core?.leader ?? null;
+  }
+
+  get isLeader(): boolean {
+    return this.core?.role === 'leader';
+  }
+
+  get canCommit(): boolean {
+    return this.isLeader && !lacksFollowers(this.core?.status());
+  }
+
+  /** The replication progress of all members; null unless this member leads. */
+  #holders(): LogHolders | null {
+    const { core } = this;
+    if (core?.role !== 'leader') return null;
+    const { self } = this.#options;
+    const followers = followersOf(core.status());
+    return {
+      alive: [self, ...followers.filter(({ isAlive }) => isAlive).map(({ peer }) => peer)],
+      at: (index) => [
+        ...(core.persistedIndex >= index ? [self] : []),
+        ...followers.filter(({ matchIndex }) => matchIndex >= index).map(({ peer }) => peer),
+      ],
+    };
   }
 
   get reader(): KvReader {
@@ -463,7 +496,7 @@ export abstract class OrderedMember<
 
   /** True if this member leads, and counts `peer` as a holder of entries beyond `index`. */
   countsBeyond(peer: ReplicaId, index: LogIndex): boolean {
-    return this.holders()?.at(indexAfter(index)).includes(peer) === true;
+    return this.#holders()?.at(indexAfter(index)).includes(peer) === true;
   }
 
   /**

@@ -19,7 +19,6 @@ import { isRequest } from '../execution/request.js';
 import { OrderedMember } from '../ordered/member.js';
 import type { OrderedMemberOptions } from '../ordered/parts.js';
 import type { ReceivedChunk } from '../ordered/snapshot-receiver.js';
-import type { LogHolders } from '../ordered/write-levels.js';
 import type { MembershipRequest, MembershipResult } from '../../router.js';
 import { createMemberStats } from '../common/stats.js';
 import { LeaderProgress } from './leader-progress.js';
@@ -65,6 +64,7 @@ export interface MemberOptions extends OrderedMemberOptions {
 /** One replica's instance of a raft group. */
 export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
   readonly engine = 'raft';
+  readonly writeQuorum = 0;
   /** True for a placed partition, whose members follow its assignment and not the cluster's membership. */
   readonly isPlaced: boolean;
   readonly writes: WritePath;
@@ -192,7 +192,8 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
     this.#options.wake();
   }
 
-  protected get core(): Raft {
+  /** The engine, under the name that a semisync member has for it. */
+  get core(): Raft {
     return this.#raft;
   }
 
@@ -209,6 +210,18 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
   /** The committed membership and the effective one. */
   get memberships(): MembershipPair {
     return this.#membership.memberships;
+  }
+
+  get committedMembership(): Membership {
+    return this.memberships.committed.membership;
+  }
+
+  get lastLeader(): ReplicaId | null {
+    return this.#raft.leader;
+  }
+
+  mayHandOverTo(peer: ReplicaId): boolean {
+    return this.#raft.keepsUp(peer);
   }
 
   /** This replica's role in the membership: `unknown` until it is added, `removed` once it takes no part. */
@@ -433,20 +446,6 @@ export class RaftMember extends OrderedMember<RaftEvent, RaftEffects, object> {
 
   protected expire(): void {
     this.#membership.check();
-  }
-
-  protected holders(): LogHolders | null {
-    const { persistedIndex, role } = this.#raft;
-    if (role !== 'leader') return null;
-    const { self } = this.#options;
-    const { progress } = this.#raft.status();
-    return {
-      alive: [self, ...progress.filter(({ recentlyActive }) => recentlyActive).map(({ peer }) => peer)],
-      at: (index) => [
-        ...(persistedIndex >= index ? [self] : []),
-        ...progress.filter(({ matchIndex }) => matchIndex >= index).map(({ peer }) => peer),
-      ],
-    };
   }
 
   protected committedAt(): number {

@@ -4,6 +4,7 @@ import { KvorumError } from '../../../base/errors/error.js';
 import type { Entry } from '../../../engines/entry.js';
 import type { EngineMessage } from '../../../engines/messages.js';
 import type { Membership, MembershipPair } from '../../../engines/raft/membership.js';
+import { ownerOf } from '../../../engines/semisync/ballot.js';
 import type { Discarded, SemisyncEffects, SemisyncEvent, SnapshotOrder } from '../../../engines/semisync/events.js';
 import { createSemisync } from '../../../engines/semisync/index.js';
 import type { SemisyncMessage } from '../../../engines/semisync/messages.js';
@@ -12,7 +13,6 @@ import type { Semisync, SemisyncStatus } from '../../../engines/semisync/semisyn
 import type { CheckpointMark } from '../../../storage/storage.js';
 import { OrderedMember } from '../ordered/member.js';
 import type { ReceivedChunk } from '../ordered/snapshot-receiver.js';
-import type { LogHolders } from '../ordered/write-levels.js';
 import type { MembershipStatus } from '../raft/membership-effect.js';
 import type {
   Failover,
@@ -208,6 +208,30 @@ export class SemisyncMember extends OrderedMember<SemisyncEvent, SemisyncEffects
     return members === undefined ? this.#memberships.formed : this.#memberships.of(members);
   }
 
+  get committedMembership(): Membership {
+    const { committed, latest } = this.memberships;
+    // A former member keeps its slot, and is never added again (rule M3).
+    return { ...committed.membership, removed: this.#slots.filter((id) => !latest.membership.voters.includes(id)) };
+  }
+
+  get lastLeader(): ReplicaId | null {
+    const newest = this.#core?.termOf(this.#core.lastIndex) ?? null;
+    return this.leader ?? (newest === null ? null : ownerOf(this.#slots, newest));
+  }
+
+  get #slots(): readonly ReplicaId[] {
+    return this.#core?.members().latest.members?.slots ?? [];
+  }
+
+  get writeQuorum(): number {
+    return this.#core?.status().writeQuorum ?? 0;
+  }
+
+  /** Any member can be promoted, since it fetches the entries that it lacks. */
+  mayHandOverTo(): boolean {
+    return true;
+  }
+
   protected override get recordedMemberships(): MembershipPair | null {
     return this.isPlaced ? this.#memberships.formed : null;
   }
@@ -266,7 +290,7 @@ export class SemisyncMember extends OrderedMember<SemisyncEvent, SemisyncEffects
   failovers(): readonly Failover[] {
     const core = this.#core;
     if (core === null) return [];
-    return this.#failovers.list(core.epochs(), core.members().latest.members?.slots ?? [], this.newestForcedTerm);
+    return this.#failovers.list(core.epochs(), this.#slots, this.newestForcedTerm);
   }
 
   protected override get newestForcedTerm(): Term {
@@ -335,22 +359,8 @@ export class SemisyncMember extends OrderedMember<SemisyncEvent, SemisyncEffects
     this.#digests.expire(nowMs);
   }
 
-  protected holders(): LogHolders | null {
-    const core = this.#core;
-    if (core === null || core.role !== 'leader') return null;
-    const { self } = this.#options;
-    const { followers } = core.status();
-    return {
-      alive: [self, ...followers.filter(({ state }) => state === 'online').map(({ peer }) => peer)],
-      at: (index) => [
-        ...(core.persistedIndex >= index ? [self] : []),
-        ...followers.filter(({ durableIndex }) => durableIndex >= index).map(({ peer }) => peer),
-      ],
-    };
-  }
-
   protected committedAt(): number {
-    return (this.#core?.status().writeQuorum ?? 0) + 1;
+    return this.writeQuorum + 1;
   }
 
   protected snapshotTerm(): Term | null {

@@ -1,6 +1,7 @@
 import { KvorumError } from '../../../base/errors/error.js';
 import type { CallSpec } from '../../../commands/types.js';
 import type { Source } from '../../../commands/wait.js';
+import { lacksFollowers } from '../../../engines/engine.js';
 import type { KeyString } from '../../../kv/types.js';
 import { notLeader } from '../../groups/ordered/not-leader.js';
 import type { Keyspace } from '../../router.js';
@@ -193,6 +194,5 @@ function callsOf(queue: WaitQueue): readonly BlockedCall[] {
 function hasContact(group: Keyspace): boolean {
   const leader = group.leader();
   if (leader?.isSelf !== true || !group.can.writeQuorum) return leader !== null;
-  const engine = group.admin?.status().engine;
-  return engine?.engine !== 'semisync' || engine.available >= engine.writeQuorum;
+  return !lacksFollowers(group.admin?.status().engine);
 }

@@ -1,4 +1,5 @@
 import { Buffer } from 'node:buffer';
+import { hasLeader } from '../../../base/engines.js';
 import type { BackupItem } from '../format/items.js';
 import { keyspaceIn } from '../format/settings.js';
 import { systemClock } from '../../../base/clock.js';
@@ -7,7 +8,7 @@ import type { RestoredItems } from '../../../client/admin.js';
 import type { KvorumClient } from '../../../client/client.js';
 import { hasReleasedForm } from '../../../kv/locks.js';
 import { itemsOf, type BackupChain } from '../backup-chain.js';
-import { collectionRefusal, hasLeader } from '../../shared/collection-support.js';
+import { collectionRefusal } from '../../shared/collection-support.js';
 import type { RestoringClient } from '../../shared/cluster/frame-sender.js';
 import { isCheckpointItem, keyspacesMarkedBy05, UNFINISHED_05 } from '../../import/follow/legacy/marks.js';
 import {

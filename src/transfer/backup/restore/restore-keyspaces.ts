@@ -1,3 +1,4 @@
+import { hasLeader } from '../../../base/engines.js';
 import type { BackupSummary } from '../format/checker.js';
 import { keyspaceIn, type KeyspaceOptions } from '../format/settings.js';
 import { isKvorumError } from '../../../base/errors/error.js';
@@ -5,7 +6,6 @@ import type { KvorumClient } from '../../../client/client.js';
 import { RETRY_TIMEOUT_MS, withRetries } from '../../shared/retries.js';
 import { parseDatabaseName } from '../../../base/databases.js';
 import { checkClock, revisionFloor } from '../../../base/revision-floor.js';
-import { hasLeader } from '../../shared/collection-support.js';
 import type { BoundOptions } from '../../../base/eviction.js';
 
 /** Options that may not fit the replicas, regions or topology of another cluster, in the order in which they are given up. */

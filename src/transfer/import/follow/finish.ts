@@ -1,11 +1,11 @@
 /** `kvorum import --finish`. */
+import { hasLeader } from '../../../base/engines.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { Checkpoint } from '../applier/checkpoint.js';
 import { Databases, isImporting } from '../applier/databases.js';
 import { adoptOrphans, completeBatch, handOver, NO_CHECKPOINT } from '../applier/finish.js';
 import { readJournal } from '../applier/journal.js';
 import { warnOfStored } from '../bound-tally.js';
-import { hasLeader } from '../../shared/collection-support.js';
 import { withRetries } from '../../shared/retries.js';
 import { largestAccounts } from './accounts.js';
 import { RETRY_MS, type FollowContext } from './context.js';

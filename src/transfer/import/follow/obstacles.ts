@@ -1,7 +1,7 @@
 /** Finds the obstacles to `--follow` without writing, for the dry run and for the run itself. */
+import { hasLeader } from '../../../base/engines.js';
 import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
 import { CALLS } from '../../../commands/table.js';
-import { hasLeader } from '../../shared/collection-support.js';
 import type { Findings } from '../../shared/findings.js';
 import { barText } from '../../shared/progress.js';
 import { redisCliLine } from '../../shared/redis-advice.js';

@@ -1,8 +1,8 @@
 import type { JSX } from 'preact';
 import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { hasLeader } from '../../../base/engines.js';
 import { Icon } from '../../components/icon.js';
 import { Card, Empty, Loading, Notice } from '../../components/parts.js';
-import { hasLeaders } from '../../components/states.js';
 import { formatBytes, formatDuration } from '../../format.js';
 import { Problem, toProblem } from '../../shell/http.js';
 import { escape, parse, preview, toText, unescape, write, type Notation } from './bytes.js';
@@ -42,7 +42,7 @@ const NOTATIONS = { text: 'Text', escaped: 'Escaped', hex: 'Hex' } as const;
 export function KeyEditor(props: KeyEditorProps): JSX.Element {
   const { listed, name, onDone, source } = props;
   // A merged key can change without a new version, so without a leader every listing reads it again.
-  const listedState = hasLeaders(source.keyspace) ? listed?.state : listed;
+  const listedState = hasLeader(source.keyspace) ? listed?.state : listed;
   const [base, setBase] = useState<Item | Problem | null | undefined>(name === null ? null : undefined);
   const [draft, setDraft] = useState(UNTOUCHED);
   const isEdited = useRef(false);
@@ -114,7 +114,7 @@ function CollectionView(props: CollectionViewProps): JSX.Element {
   const leftMs = expiresAtMs === null ? null : Math.max(0, expiresAtMs - nowMs);
   return (
     <div class="stack">
-      <KeyFacts name={key} item={base} leftMs={leftMs} hasVersions={!hasLeaders(source.keyspace)} />
+      <KeyFacts name={key} item={base} leftMs={leftMs} hasVersions={!hasLeader(source.keyspace)} />
       <Elements key={collection.type} source={source} name={key} type={collection.type} item={base} nowMs={nowMs} />
       {failure instanceof Conflict && (
         <Notice tone="warn" title="The key was changed meanwhile">
@@ -222,7 +222,7 @@ function KeyForm(props: KeyFormProps): JSX.Element {
   return (
     <form class="stack" onSubmit={onSubmit}>
       {name === null && <NewKeyField value={typedKey} onInput={rename} />}
-      {name !== null && <KeyFacts name={key} item={base} leftMs={leftMs} hasVersions={!hasLeaders(source.keyspace)} />}
+      {name !== null && <KeyFacts name={key} item={base} leftMs={leftMs} hasVersions={!hasLeader(source.keyspace)} />}
       {base !== null && base.siblings.length > 1 && (
         <Siblings item={base} onChoose={(value) => setDraft({ ...draft, ...textOf(value) })} />
       )}
@@ -238,7 +238,7 @@ function KeyForm(props: KeyFormProps): JSX.Element {
         <BreakQuestion {...asked} onCancel={() => setAsked(null)} onConfirm={() => void submit(asked.isDelete)} />
       )}
       {mayWrite && <Actions item={base} isBusy={isBusy} onDelete={() => ask(true)} />}
-      {mayWrite && !hasLeaders(source.keyspace) && <p class="hint">{LEADERLESS_CHECK}</p>}
+      {mayWrite && !hasLeader(source.keyspace) && <p class="hint">{LEADERLESS_CHECK}</p>}
     </form>
   );
 }

@@ -1,6 +1,6 @@
 /** The requests of the key browser. Keys and prefixes are in the escaped notation of bytes.ts. */
+import { hasLeader } from '../../../base/engines.js';
 import type { KeyspaceView } from '../../../observe/cluster-view.js';
-import { hasLeaders } from '../../components/states.js';
 import { Problem, request, toProblem } from '../../shell/http.js';
 import { escape, fromJson, percentEncode, toBase64, unescape } from './bytes.js';
 
@@ -98,7 +98,7 @@ function isDotSegment(key: string): boolean {
 
 /** The consistency of a listing. Leaderless keyspaces list only the local copy, and refuse higher default levels. */
 function listingLevel({ isLocal, keyspace }: Source): string {
-  return isLocal || !hasLeaders(keyspace) ? '&consistency=one' : '';
+  return isLocal || !hasLeader(keyspace) ? '&consistency=one' : '';
 }
 
 export interface Page {
@@ -225,7 +225,7 @@ export async function changeKey(keyspace: KeyspaceView, key: string, base: Item 
     ...(change.ttlMs !== null && { ttl_ms: change.ttlMs }),
   };
   const read = (): Promise<Item | null> => readKey({ keyspace, isLocal: false }, key);
-  if (hasLeaders(keyspace)) {
+  if (hasLeader(keyspace)) {
     const named = { key_base64: toBase64(unescape(key)) };
     const operations = [{ op: put === null ? 'delete' : 'put', ...named, ...put }];
     // oxlint-disable-next-line unicorn/no-thenable -- `then` is a member of the transaction's JSON.

@@ -2,7 +2,7 @@ import { Buffer } from 'node:buffer';
 import { groupId, type GroupId } from '../../../../base/brand.js';
 import type { Prng } from '../../../../base/prng.js';
 import { keyspaceFrom } from '../../../../config/keyspace.js';
-import { coreOf, isLeaderless } from '../../../../replica/groups/any-member.js';
+import { isLeaderless } from '../../../../replica/groups/any-member.js';
 import { shuffled, type Stage } from '../../plan/nemesis/stage.js';
 import type { Plan } from '../../plan/plan.js';
 import { pick } from '../../plan/random.js';
@@ -66,7 +66,7 @@ export class LateKeyspace implements Observer {
     const { index, membership } = member.memberships.latest;
     if (index > 0 || membership.voters.length === 0) return;
     // Before its first term, a member may still abandon the founders, to whom it has promised nothing.
-    if ((coreOf(member)?.term ?? 0) === 0) return;
+    if ((member.core?.term ?? 0) === 0) return;
     const voters = membership.voters.toSorted().join();
     if (voters !== (this.#firstVoters ??= voters))
       throw new Violation(

@@ -1,6 +1,7 @@
 /** The system group's record of the unplaced keyspaces that topologies declare, and the pure rule that changes it (../FOUNDING.md). */
 import { Buffer } from 'node:buffer';
 import type { ReplicaId, Revision } from '../../../../base/brand.js';
+import { hasLeader } from '../../../../base/engines.js';
 import { isSameLayout } from '../../../../base/layout.js';
 import type { KeyspaceConfig } from '../../../../config/topology.js';
 import type { Membership } from '../../../../engines/raft/membership.js';
@@ -77,10 +78,6 @@ export function declarationOf({ list }: Declarations, keyspace: string): Declara
 export function foundersOf(declaration: Declaration | undefined, givenUp: readonly ReplicaId[]): Membership | null {
   const founders = declaration?.founders ?? null;
   return founders?.voters.some((id) => givenUp.includes(id)) === true ? null : founders;
-}
-
-export function hasLeader({ engine }: KeyspaceConfig): boolean {
-  return engine === 'raft' || engine === 'semisync';
 }
 
 /** Whether groups with these options can replicate with those of the declaration. */

@@ -1,4 +1,5 @@
 import { groupId, parseGroupId, type GroupId, type ReplicaId } from '../../../../base/brand.js';
+import { hasLeader } from '../../../../base/engines.js';
 import { KvorumError } from '../../../../base/errors/error.js';
 import type { Logger } from '../../../../base/logger.js';
 import { withReadsInForce } from '../../../../config/stored-reads.js';
@@ -6,7 +7,7 @@ import type { KeyspaceConfig, Topology } from '../../../../config/topology.js';
 import { UNKNOWN_MEMBERSHIP, type Membership } from '../../../../engines/raft/membership.js';
 import type { Storage } from '../../../../storage/storage.js';
 import type { Transport } from '../../../../transport/transport.js';
-import { coreOf, isLeaderless, type AnyMember } from '../../../groups/any-member.js';
+import { isLeaderless, type AnyMember } from '../../../groups/any-member.js';
 import { groupsOfTopology, type MemberStart } from '../../../groups/groups.js';
 import type { RaftMember } from '../../../groups/raft/member.js';
 import type { ClusterAdmission } from '../../admission/admission.js';
@@ -22,7 +23,6 @@ import {
   declarationsPut,
   fits,
   foundersOf,
-  hasLeader,
   lastRetirement,
   onceRetired,
   readDeclarations,
@@ -273,7 +273,7 @@ export class DeclaredGroups {
       if (declarationOf(this.#applied, config.name) !== undefined) continue;
       for (const group of groupsOf(config)) {
         const member = members.get(group);
-        if (member === undefined || isLeaderless(member) || coreOf(member)?.term !== 0) continue;
+        if (member === undefined || isLeaderless(member) || member.term !== 0) continue;
         if (this.#waiting.has(group) || this.#isStored(group) || this.#options.isRebuilding(group)) continue;
         member.form(UNKNOWN_MEMBERSHIP);
         this.#waiting.set(group, config);
@@ -377,7 +377,7 @@ export class DeclaredGroups {
     const { removed } = system.memberships.committed.membership;
     const groups = this.#redeclaredGroups.filter((group) => {
       const member = members.get(group);
-      if (member === undefined || isLeaderless(member) || (coreOf(member)?.leader ?? null) !== null) return false;
+      if (member === undefined || isLeaderless(member) || member.leader !== null) return false;
       return (
         this.#options.isRebuilding(group) ||
         member.memberships.latest.membership.voters.some((id) => removed.includes(id))
@@ -476,5 +476,5 @@ function groupsOf({ name, partitions }: KeyspaceConfig): readonly GroupId[] {
 /** Whether a leader-based member knows neither its peers nor a term. */
 function isBlank(member: AnyMember | undefined): boolean {
   if (member === undefined || isLeaderless(member)) return false;
-  return member.memberships.latest.membership.voters.length === 0 && (coreOf(member)?.term ?? 0) === 0;
+  return member.memberships.latest.membership.voters.length === 0 && (member.term ?? 0) === 0;
 }

@@ -10,8 +10,7 @@ import type { LogPosition } from '../../../../engines/log/log.js';
 import type { RebuildMessage } from '../../../../engines/messages.js';
 import type { Transport } from '../../../../transport/transport.js';
 import { ENGINE_CAPABILITIES } from '../../../capabilities.js';
-import { coreOf, isLeaderless, type AnyMember } from '../../../groups/any-member.js';
-import type { RaftMember } from '../../../groups/raft/member.js';
+import { isLeaderless, type AnyMember, type OrderedGroupMember } from '../../../groups/any-member.js';
 import type { SemisyncMember } from '../../../groups/semisync/member.js';
 import type { Leadership } from '../../leaders/leadership.js';
 import { addressInquiry, answerIn, isAddressInquiry, responseTo } from '../../repair/inquiries.js';
@@ -21,8 +20,6 @@ import { SYSTEM_GROUP, type KeyspaceRecord } from '../../metadata/records.js';
 
 /** Longer than a failover, and than the pause between two attempts to connect. */
 const LASTING_MS = 5000;
-
-type Ordered = RaftMember | SemisyncMember;
 
 export interface AddressChangeGuardOptions {
   readonly self: ReplicaId;
@@ -64,7 +61,7 @@ export class AddressChangeGuard {
   readonly #fullyOpen = new Set<ReplicaId>();
   readonly #inquiries = new Map<ReplicaId, Inquiry>();
   /** Per claimant, the ends of the logs that this replica leads, as of the first inquiry about that claimant. */
-  readonly #logEnds = new Map<ReplicaId, WeakMap<Ordered, LogPosition>>();
+  readonly #logEnds = new Map<ReplicaId, WeakMap<OrderedGroupMember, LogPosition>>();
 
   constructor(options: AddressChangeGuardOptions) {
     this.#options = options;
@@ -141,7 +138,7 @@ export class AddressChangeGuard {
       const running = this.#running(voters, claimant);
       if (!voters.includes(self) || this.#defersToPeers(member, claimant)) continue;
       if (member.engine === 'semisync') this.#takeOver(member, claimant, running.length);
-      const leader = coreOf(member)?.leader ?? claimant;
+      const leader = member.leader ?? claimant;
       // The links show the loss of a majority before an election timeout does.
       const isLed = 2 * running.length > voters.length && running.includes(leader) && member.caughtUp;
       const lagging = !isLed ? self : leader === self ? this.#laggard(member, claimant, running) : undefined;
@@ -169,7 +166,7 @@ export class AddressChangeGuard {
    * True for an empty member of a keyspace that only this replica's topology may list, so that it never gets a leader. All other
    * voters must answer for all their logs, because each acknowledged write is then at one that objects instead.
    */
-  #defersToPeers(member: Ordered, claimant: ReplicaId): boolean {
+  #defersToPeers(member: OrderedGroupMember, claimant: ReplicaId): boolean {
     const { voters } = member.memberships.latest.membership;
     if (member.logEnd.index > 0 || !this.#options.isUndeclared(member.group) || this.#options.mayLackLog())
       return false;
@@ -177,8 +174,8 @@ export class AddressChangeGuard {
   }
 
   /** A follower that may lack an entry which `claimant` has acknowledged. Only the leader can tell, since a follower's view trails. */
-  #laggard(leader: Ordered, claimant: ReplicaId, running: readonly ReplicaId[]): ReplicaId | undefined {
-    const ends = this.#logEnds.get(claimant) ?? new WeakMap<Ordered, LogPosition>();
+  #laggard(leader: OrderedGroupMember, claimant: ReplicaId, running: readonly ReplicaId[]): ReplicaId | undefined {
+    const ends = this.#logEnds.get(claimant) ?? new WeakMap<OrderedGroupMember, LogPosition>();
     const known = ends.get(leader);
     const end = known?.term === leader.logEnd.term ? known : leader.logEnd;
     this.#logEnds.set(claimant, ends.set(leader, end));
@@ -214,10 +211,10 @@ export class AddressChangeGuard {
  * Whether an outdated vote of `claimant` could cost the group an acknowledged write. It cannot if every voter has each write, or if
  * every promotion needs all voters, as with the write quorum 0.
  */
-function isExposedTo(member: Ordered, claimant: ReplicaId): boolean {
+function isExposedTo(member: OrderedGroupMember, claimant: ReplicaId): boolean {
   const { voters } = member.memberships.latest.membership;
   if (!voters.includes(claimant) || voters.length <= 2) return false;
   if (member.engine === 'raft') return true;
-  const writeQuorum = member.core?.status().writeQuorum ?? 0;
+  const { writeQuorum } = member;
   return writeQuorum > 0 && writeQuorum < voters.length - 1;
 }

@@ -1,10 +1,10 @@
 /** Recognizes an `import --follow` of 0.5, which keeps its state in keys, in a cluster, a backup or an export. Frozen. */
+import { hasLeader } from '../../../../base/engines.js';
 import type { BackupItem } from '../../../backup/format/items.js';
 import type { KvorumClient } from '../../../../client/client.js';
 import type { KeyspaceView } from '../../../../client/status.js';
 import { stringOf } from '../../../../commands/arguments.js';
 import { IMPORT_PREFIX_OF_05, isImportKeyOf05, isImportMarkerOf05 } from '../../../../kv/legacy/state-keys.js';
-import { hasLeader } from '../../../shared/collection-support.js';
 import { withRetries } from '../../../shared/retries.js';
 import { RETRY_MS } from '../context.js';
 
