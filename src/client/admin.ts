@@ -53,7 +53,7 @@ const ANSWER_SLACK_MS = 2000;
 const ALL_DATA = { collections: 'true', expiring_fields: 'true', long_keys: 'true' } as const;
 
 const CALL = ['signal', 'timeoutMs'] as const satisfies OptionName[];
-const MEMBER_CHANGE = [...CALL, 'keyspace', 'onProgress'] as const satisfies OptionName[];
+const MEMBER_CHANGE = [...CALL, 'onProgress'] as const satisfies OptionName[];
 
 export interface BackupOptions extends CallOptions {
   readonly since?: number | undefined;
@@ -393,10 +393,10 @@ export class AdminClient {
     options: MemberIntentOptions & { readonly promote?: boolean } = {},
   ): Promise<MembersChanged> {
     checkOptions('addMember', options, [...MEMBER_CHANGE, 'detach', 'promote']);
-    const { detach = false, keyspace, promote = false, timeoutMs } = options;
+    const { detach = false, promote = false, timeoutMs } = options;
     const body = {
       ...member,
-      ...defined({ keyspace, timeout_ms: timeoutMs }),
+      ...defined({ timeout_ms: timeoutMs }),
       ...(promote && { promote }),
       ...(detach && { detach }),
     };
@@ -405,12 +405,8 @@ export class AdminClient {
   }
 
   /** Adds `member` as a voter and removes the replica `id`, in the order that keeps every quorum. */
-  async replaceMember(
-    id: string,
-    member: NewMember,
-    options: Omit<MemberIntentOptions, 'keyspace'> = {},
-  ): Promise<MembersChanged> {
-    checkOptions('replaceMember', options, [...CALL, 'detach', 'onProgress']);
+  async replaceMember(id: string, member: NewMember, options: MemberIntentOptions = {}): Promise<MembersChanged> {
+    checkOptions('replaceMember', options, [...MEMBER_CHANGE, 'detach']);
     const body = { ...member, replaces: id, ...defined({ detach: options.detach, timeout_ms: options.timeoutMs }) };
     const goal = { id: member.id, step: 'promoted', replaces: id } as const;
     return await this.#changeMembers({ method: 'POST', path: '/admin/members', body }, goal, options, true);
@@ -437,8 +433,8 @@ export class AdminClient {
     options: MemberChangeOptions & { readonly wait?: boolean } = {},
   ): Promise<MembersChanged> {
     checkOptions('promoteMember', options, [...MEMBER_CHANGE, 'wait']);
-    const { keyspace, timeoutMs, wait = false } = options;
-    const body = { ...defined({ keyspace, timeout_ms: timeoutMs }), ...(wait && { wait }) };
+    const { timeoutMs, wait = false } = options;
+    const body = { ...defined({ timeout_ms: timeoutMs }), ...(wait && { wait }) };
     const path = `${memberPath(id)}/promote`;
     return await this.#changeMembers({ method: 'POST', path, body }, { id, step: 'promoted' }, options, wait);
   }
@@ -449,8 +445,8 @@ export class AdminClient {
    */
   async removeMember(id: string, options: MemberIntentOptions = {}): Promise<MembersChanged> {
     checkOptions('removeMember', options, [...MEMBER_CHANGE, 'detach']);
-    const { detach = false, keyspace, timeoutMs = detach ? undefined : REMOVAL_MS } = options;
-    const path = `${memberPath(id)}${query({ keyspace, timeout_ms: timeoutMs, ...(detach && { detach: 'true' }) })}`;
+    const { detach = false, timeoutMs = detach ? undefined : REMOVAL_MS } = options;
+    const path = `${memberPath(id)}${query({ timeout_ms: timeoutMs, ...(detach && { detach: 'true' }) })}`;
     return await this.#changeMembers({ method: 'DELETE', path, body: {} }, { id, step: 'removed' }, options, false);
   }
 

@@ -101,8 +101,6 @@ export interface MemberIntentOptions extends MemberChangeOptions {
 }
 
 export interface MemberChangeOptions extends MemberWaitOptions {
-  /** Limits the change to one keyspace. By default it applies to all. */
-  readonly keyspace?: string;
   /** How long to wait; a recorded change goes on afterwards. Defaults to 8 seconds, 16 for a removal, or a minute when waiting for a learner. */
   readonly timeoutMs?: number;
 }

@@ -20,7 +20,6 @@ const LEADERLESS: Capabilities = {
   order: false,
   expiry: true,
   writeQuorum: false,
-  membership: false,
   reads: new Map<string, Consistency>([...LEVELS.map((level) => [level, level] as const), ['eventual', 'one']]),
   aliases: new Map(),
   nearest: new Map([['bounded', 'bounded:500']]),
@@ -31,7 +30,6 @@ export const ENGINE_CAPABILITIES: Readonly<Record<EngineName, Capabilities>> = {
     order: true,
     expiry: true,
     writeQuorum: false,
-    membership: true,
     reads: new Map<string, Consistency>([
       ['linearizable', 'linearizable'],
       ['lease', 'lease'],
@@ -47,7 +45,6 @@ export const ENGINE_CAPABILITIES: Readonly<Record<EngineName, Capabilities>> = {
     order: true,
     expiry: true,
     writeQuorum: true,
-    membership: false,
     reads: new Map<string, Consistency>([
       ['leader', 'leader'],
       ['strong', 'strong'],

@@ -19,11 +19,6 @@ export interface GroupAdmin {
   /** The group's committed and latest membership, as far as known here. */
   memberships(): MembershipPair;
   /**
-   * Changes the group's membership; a follower forwards the request to the leader. Resolves when the change is
-   * committed and no longer joint, and rejects with a refusal (nothing happened) or `outcome_unknown`. Idempotent.
-   */
-  changeMembership(request: MembershipRequest, timeoutMs?: number): Promise<MembershipResult>;
-  /**
    * Transfers leadership to `target`, or if null to the most advanced follower. Rejects with transfer_failed,
    * not_leader, …
    */

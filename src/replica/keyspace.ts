@@ -346,8 +346,6 @@ export interface Capabilities {
   readonly expiry: boolean;
   /** Whether the engine has an adjustable write quorum; its followers do not forward requests that need the leader. */
   readonly writeQuorum: boolean;
-  /** Whether the keyspace's own groups handle membership changes. */
-  readonly membership: boolean;
   /** The read consistencies that the engine supports, by its own names. */
   readonly reads: ReadonlyMap<string, Consistency>;
   /** Further accepted consistency names, each mapped to one that is at least as strong (see `sharedNames`). */

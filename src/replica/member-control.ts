@@ -17,8 +17,6 @@ export interface MemberControl {
   cancel(id: ReplicaId): Promise<void>;
   /** Lets the empty data directory `folder` claim the name of a member. Rejects with unknown_member. */
   admit(id: ReplicaId, folder: string): Promise<void>;
-  /** Leaves a replica's roles in raft keyspaces to the operator, until its next `change`. */
-  exempt(id: ReplicaId): Promise<void>;
 }
 
 export type MemberRequest =

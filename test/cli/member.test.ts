@@ -94,16 +94,12 @@ t.test('members are added, promoted, listed and removed', async (t) => {
   t.matchStrict(await kvorum('member remove n2'), { exit: 0, stdout: /^n2 was removed before \(keyspace default\)\n/ });
   t.matchStrict(await kvorum(add), { exit: 6, stderr: /never used again, choose another/ });
   t.hasStrict((await shown()).keyspaces, [{ voters: ['n1', 'n3'] }, { voters: ['n1', 'n3'] }]);
-  const lastFollower = await kvorum('member remove n3 --keyspace other');
-  t.hasStrict(lastFollower, { exit: 0, stdout: 'n3 removed (keyspace other)\n' });
+  t.matchStrict(await kvorum('member remove n3 --keyspace other'), { exit: 2, stderr: /unknown option '--keyspace'/ });
+  const lastFollower = await kvorum('member remove n3');
+  t.hasStrict(lastFollower, { exit: 0, stdout: 'n3 removed (keyspace default)\nn3 removed (keyspace other)\n' });
   t.matchStrict(lastFollower.stderr, /^keyspace other now acknowledges writes that only n1 has$/m);
-  t.matchStrict(await kvorum('member remove n1 --keyspace other'), { exit: 6, stderr: /n1 is the only voter/ });
   t.matchStrict(await kvorum('member remove n1'), { exit: 6, stderr: /last_voter/ });
-  t.strictSame(
-    (await shown()).keyspaces[0]?.voters,
-    ['n1', 'n3'],
-    'a removal that one keyspace refuses changes no other',
-  );
+  t.hasStrict((await shown()).keyspaces, [{ voters: ['n1'] }, { voters: ['n1'] }]);
 });
 
 t.test('a learner is never handed leadership when the only voter drains', async (t) => {

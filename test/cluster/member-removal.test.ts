@@ -1,4 +1,6 @@
 import t, { type Test } from 'tap';
+import { replicaId } from '../../src/base/brand.js';
+import { changeDefaultAlone } from '../fixtures/one-keyspace.js';
 import { PATIENCE_MS, retryUntil } from '../fixtures/until.js';
 import { TestCluster } from './test-cluster.js';
 
@@ -48,7 +50,11 @@ t.test('a removed replica is disconnected once the last keyspace that lists it i
   const client = cluster.client('n2');
   const isConnected = async (): Promise<boolean> =>
     (await client.members()).members.some(({ connected, id }) => id === 'n1' && connected);
-  await client.removeMember('n1', { keyspace: 'default', timeoutMs: PATIENCE_MS });
+  await t.rejects(client.removeMember('n1', { keyspace: 'default' } as object), {
+    code: /^usage$/,
+    message: /keyspace/,
+  });
+  await changeDefaultAlone(cluster.node('n2').replica, { op: 'remove', replica: replicaId('n1') });
   t.ok(await isConnected());
   for (const name of CREATED) await client.dropKeyspace(name);
   await retryUntil('the end of the link', async () => !(await isConnected()));

@@ -22,7 +22,6 @@ import { listCommand } from './member-list.js';
 const REMOVAL_MS = 60_000;
 
 interface ChangeFlags {
-  readonly keyspace?: string;
   readonly timeout?: number;
   readonly detach?: boolean;
 }
@@ -66,17 +65,13 @@ function changeCommand(name: string, description: string, defaultMs: string): Co
     );
 }
 
-function keyspaceOption(): Option {
-  return new Option('--keyspace <name>', 'limit the change to this keyspace (default: all)');
-}
-
 function detachOption(): Option {
   return new Option('--detach', 'return once the change is recorded; kvorum member list --wait follows it');
 }
 
-function changeOptions({ detach, keyspace, timeout }: ChangeFlags): MemberIntentOptions {
+function changeOptions({ detach, timeout }: ChangeFlags): MemberIntentOptions {
   return {
-    ...(keyspace === undefined ? { onProgress: progressPrinter() } : { keyspace }),
+    onProgress: progressPrinter(),
     ...(timeout !== undefined && { timeoutMs: timeout }),
     ...(detach !== undefined && { detach }),
   };
@@ -89,7 +84,7 @@ function joinCommand(name: string, description: string, defaultMs: string): Comm
       new Option(
         '--host <name>',
         'in the admin directory: write the folder of this host, which votes once it has started and caught up',
-      ).conflicts(['peer', 'http', 'redis', 'keyspace']),
+      ).conflicts(['peer', 'http', 'redis']),
     )
     .option(
       '--peer <host:port>',
@@ -122,7 +117,6 @@ function addCommand(): Command {
     '8000, and 60000 with --promote',
   )
     .argument('[id]', NEW_ID)
-    .addOption(keyspaceOption())
     .option('--promote', 'make it a voter once it has caught up; otherwise it stays a learner')
     .addHelpText(
       'after',
@@ -255,7 +249,6 @@ async function addressesOf(id: string): Promise<AddFlags> {
 function promoteCommand(): Command {
   return changeCommand('promote', 'Make a learner a voter', '8000, and 60000 with --wait')
     .argument('<id>')
-    .addOption(keyspaceOption())
     .option('--wait', 'wait until the learner has caught up')
     .addHelpText('after', '\nExamples:\n  $ kvorum member promote n4\n  $ kvorum member promote n4 --wait')
     .action(async (id: string, flags: ChangeFlags & { readonly wait?: boolean }, command: Command) => {
@@ -270,7 +263,6 @@ function promoteCommand(): Command {
 function removeCommand(): Command {
   return changeCommand('remove', 'Remove a replica permanently; its id is never reused', String(REMOVAL_MS))
     .argument('<id>', 'the replica, or the folder of a host with several')
-    .addOption(keyspaceOption())
     .addOption(detachOption())
     .addOption(yesOption())
     .addHelpText(
@@ -316,7 +308,7 @@ async function removeHost(
   options: MemberIntentOptions,
 ): Promise<MembersChanged> {
   for (const id of ids) await client.removeMember(id, { ...options, detach: true });
-  const { detach = false, keyspace: _keyspace, ...waiting } = options;
+  const { detach = false, ...waiting } = options;
   if (detach) return { ...(await client.members()), id: name, results: [] };
   const view = await client.waitForMembers({ ...waiting, ids });
   if (view.members.some(({ id }) => ids.includes(id) && !hasLeft(view, id)))

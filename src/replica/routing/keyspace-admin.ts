@@ -5,14 +5,7 @@ import { parseGroupId, type LogIndex, type OriginId, type ReplicaId, type Term }
 import type { EngineStatus } from '../../engines/engine.js';
 import { noCounters } from '../../engines/leaderless/state.js';
 import { votersOnly, type MembershipPair, type PlacedMembership } from '../../engines/raft/membership.js';
-import type {
-  GroupAdmin,
-  Keyspace,
-  KeyspaceStatus,
-  LeaderlessControl,
-  MembershipRequest,
-  MembershipResult,
-} from '../router.js';
+import type { GroupAdmin, Keyspace, KeyspaceStatus, LeaderlessControl } from '../router.js';
 import { RemotePartition } from './forwarding/index.js';
 import { GroupRoute } from './route/group-route.js';
 import { RoutedKeyspace } from './routed-keyspace.js';
@@ -89,18 +82,6 @@ export function membershipsOf(keyspace: Keyspace): MembershipPair {
   if (group.admin !== null) return group.admin.memberships();
   const placed = { index: NO_INDEX, membership: votersOnly(asRemote(group).holders) };
   return { committed: placed, latest: placed };
-}
-
-/** Makes a membership change in every partition. */
-export async function changeMembership(
-  keyspace: Keyspace,
-  request: MembershipRequest,
-  timeoutMs?: number,
-): Promise<MembershipResult> {
-  const results = await Promise.all(
-    groupsOf(keyspace).map(async (group) => await adminOf(group).changeMembership(request, timeoutMs)),
-  );
-  return { ...assertDefined(results[0], 'a keyspace has a group'), changed: results.some(({ changed }) => changed) };
 }
 
 /**

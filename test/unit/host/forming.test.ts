@@ -6,7 +6,7 @@ import { silentLogger } from '../../../src/base/logger.js';
 import { loadTopology } from '../../../src/config/load.js';
 import type { Topology } from '../../../src/config/topology.js';
 import { startNode, type ReplicaNode } from '../../../src/host/node.js';
-import { changeMembership, membershipsOf, statusOf } from '../../../src/replica/routing/keyspace-admin.js';
+import { membershipsOf, statusOf } from '../../../src/replica/routing/keyspace-admin.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { CALM, campaign } from '../../fixtures/calm.js';
 import { exactly } from '../../fixtures/patterns.js';
@@ -166,7 +166,7 @@ t.test('a replica that joins is let in where it was added, and its disk is known
     region: null,
   };
   const { defaultKeyspace } = leader.router;
-  await changeMembership(defaultKeyspace, { op: 'add', member });
+  await leader.replica.raftMember(groupId('default', 0)).changeMembership({ op: 'add', member });
   await until('it has everything', () => statusOf(n4.router.defaultKeyspace).keys === 1);
   await n4.close();
   rmSync(join(dataDir, 'n4'), { recursive: true });
@@ -175,7 +175,9 @@ t.test('a replica that joins is let in where it was added, and its disk is known
     'it has everything again: nothing but its log was lost',
     () => statusOf(n4.router.defaultKeyspace).keys === 1,
   );
-  await changeMembership(defaultKeyspace, { op: 'promote', replica: member.id, untilCaughtUp: true });
+  await leader.replica
+    .raftMember(groupId('default', 0))
+    .changeMembership({ op: 'promote', replica: member.id, untilCaughtUp: true });
   const folderOf = (id: ReplicaId): string | null | undefined =>
     membershipsOf(defaultKeyspace).committed.membership.members.find((info) => info.id === id)?.folder;
   t.matchStrict(folderOf(member.id), /^[0-9a-f]{32}$/);

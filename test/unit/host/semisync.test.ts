@@ -1,13 +1,13 @@
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { assertDefined } from '../../../src/base/assert.js';
-import { replicaId } from '../../../src/base/brand.js';
+import { groupId, replicaId } from '../../../src/base/brand.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { loadTopology } from '../../../src/config/load.js';
 import type { Topology } from '../../../src/config/topology.js';
 import type { Keyspace } from '../../../src/replica/router.js';
 import { startNode, type ReplicaNode } from '../../../src/host/node.js';
-import { adminOf, changeMembership, membershipsOf, statusOf } from '../../../src/replica/routing/keyspace-admin.js';
+import { adminOf, membershipsOf, statusOf } from '../../../src/replica/routing/keyspace-admin.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { CALM, untilReady } from '../../fixtures/calm.js';
 import { exactly } from '../../fixtures/patterns.js';
@@ -65,7 +65,7 @@ t.test(
       redis: null,
       folder: null,
     };
-    await changeMembership(n1.router.defaultKeyspace, { op: 'add', member: info });
+    await n1.replica.raftMember(groupId('default', 0)).changeMembership({ op: 'add', member: info });
     await untilReady([n4]);
     const feedCheck = n4.router.readiness().find(({ name }) => name === 'group feed/0');
     t.matchStrict(feedCheck, { ok: true, detail: /not a member of the group yet/ });
@@ -74,7 +74,9 @@ t.test(
     await t.rejects(assertDefined(adminOf(feed(n4)).semisync, 'it has a write quorum').promote(true), {
       code: exactly('not_member'),
     });
-    await changeMembership(n1.router.defaultKeyspace, { op: 'promote', replica: replicaId('n4'), untilCaughtUp: true });
+    await n1.replica
+      .raftMember(groupId('default', 0))
+      .changeMembership({ op: 'promote', replica: replicaId('n4'), untilCaughtUp: true });
     const members = (...ids: string[]): Promise<true> =>
       until(
         `members ${ids.join(' ')}`,
@@ -82,7 +84,7 @@ t.test(
       );
     await members('n1', 'n2', 'n3', 'n4');
     t.hasStrict(await get(feed(n4), 'k', 'follower'), { ok: true, value: '1' });
-    await changeMembership(n1.router.defaultKeyspace, { op: 'remove', replica: replicaId('n3') });
+    await n1.replica.raftMember(groupId('default', 0)).changeMembership({ op: 'remove', replica: replicaId('n3') });
     await until('that n3 knows', () => n3.replica.raftMembers[0]?.membershipStatus === 'removed');
     await until('that it takes nothing', () => n3.replica.semisyncMembers[0]?.membershipStatus === 'removed');
     t.hasStrict(await get(feed(n3), 'k', 'follower'), { ok: false, code: 'not_member' });
@@ -102,7 +104,7 @@ t.test('a removed replica is disconnected also when a leader-follower group is t
   const [n1, n2, n3] = nodes as [ReplicaNode, ReplicaNode, ReplicaNode];
   await until('followers', () => (statusOf(feed(n2)).engine as { available: number }).available === 2);
   t.matchStrict(await put(feed(n2), 'k', '1'), { ok: true });
-  await changeMembership(n1.router.defaultKeyspace, { op: 'remove', replica: replicaId('n3') });
+  await n1.replica.raftMember(groupId('default', 0)).changeMembership({ op: 'remove', replica: replicaId('n3') });
   const hasRemoved = ({ replica }: ReplicaNode): boolean =>
     [...replica.members.values()].every(
       (member) => member.engine !== 'raft' || member.memberships.committed.membership.removed.length === 1,

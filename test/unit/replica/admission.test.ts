@@ -2,7 +2,6 @@ import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { assertDefined } from '../../../src/base/assert.js';
 import { groupId, replicaId, type ReplicaId } from '../../../src/base/brand.js';
-import { adminOf } from '../../../src/replica/routing/keyspace-admin.js';
 import { exactly } from '../../fixtures/patterns.js';
 import { Caller, valueOf } from '../../fixtures/replica/caller.js';
 import { prepareRaft, type RaftNode } from '../../fixtures/replica/engine-clusters.js';
@@ -184,7 +183,7 @@ t.test('a removed replica is refused, also when it missed its removal (rule M5)'
   const leader = await cluster.leader();
   const gone = cluster.running.find((node) => node !== leader)?.id ?? N3;
   await cluster.stop(gone);
-  const result = await adminOf(leader.keyspace).changeMembership({ op: 'remove', replica: gone });
+  const result = await leader.member.changeMembership({ op: 'remove', replica: gone });
   t.strictSame(result.membership.removed, [gone]);
   const node = await cluster.start(gone);
   await cluster.until('all others refuse it', () => /was removed/.test(check(node, 'admission').detail));
@@ -194,7 +193,7 @@ t.test('a removed replica is refused, also when it missed its removal (rule M5)'
   t.matchStrict(await caller.put(leader.keyspace, 'k', 'v'), { ok: true });
   t.equal(node.replica.failure, null);
   await t.rejects(
-    adminOf(leader.keyspace).changeMembership({
+    leader.member.changeMembership({
       op: 'add',
       member: { id: gone, folder: null, peer: null, http: null, redis: null, region: null },
     }),

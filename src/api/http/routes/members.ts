@@ -3,9 +3,8 @@ import { KvorumError } from '../../../base/errors/error.js';
 import { parseAddress, formatAddress, isWildcard } from '../../../config/address.js';
 import type { MemberInfo } from '../../../engines/raft/membership.js';
 import { DIRECTORY_ID } from '../../../replica/control/admission/claims.js';
-import type { Keyspace, ReplicaInfo } from '../../../replica/router.js';
-import type { KeyspaceOutcome, MemberRequest } from '../../../replica/member-control.js';
-import { changeMembers } from '../../../replica/routing/keyspace-members.js';
+import type { ReplicaInfo } from '../../../replica/router.js';
+import type { KeyspaceOutcome, MemberControl, MemberRequest } from '../../../replica/member-control.js';
 import { textOfBytes } from '../format/bytes.js';
 import type { Exchange } from '../exchange.js';
 import { converted, flag, inQueryToo, integer, text, type Field } from '../schema/fields.js';
@@ -84,19 +83,17 @@ function addressTaken({ id, peer }: ReplicaInfo): KvorumError {
   return new KvorumError('already_member', `${peer} is the peer address of ${id}`, { extra: { member: { id, peer } } });
 }
 
-interface ChangeOptions {
-  readonly timeoutMs: number;
-  readonly keyspace: Keyspace | undefined;
-  readonly detach?: boolean;
+/** Throws `unsupported_operation` for a cluster without a system group, whose members are those of its topology. */
+function membersOf({ router }: Exchange): MemberControl {
+  if (router.system !== undefined) return router.system.members;
+  const detail = 'The members can be changed at run time only where a keyspace votes: change the topologies instead';
+  throw new KvorumError('unsupported_operation', detail);
 }
 
-function change(
-  exchange: Exchange,
-  request: MemberRequest,
-  { detach = false, keyspace, timeoutMs }: ChangeOptions,
-): void {
+function change(exchange: Exchange, request: MemberRequest, timeoutMs: number, detach = false): void {
+  const members = membersOf(exchange);
   exchange.extendTimeout(timeoutMs + SOCKET_SLACK_MS);
-  const changed = changeMembers(exchange.router, request, detach ? null : timeoutMs, keyspace);
+  const changed = members.change(request, detach ? null : timeoutMs);
   exchange.later(changed, (outcomes) => answer(exchange, request.id, outcomes, detach));
 }
 
@@ -193,10 +190,12 @@ const RESULT = part.record({
 const CHANGED = part.record({ id: part.TEXT, results: part.list(RESULT), ...VIEW });
 
 const PROBLEMS = [400, 404, 409, 503, 504];
-/** The `keyspace` field of membership routes, which defaults to all keyspaces. */
-const ONLY_KEYSPACE = converted(
-  text('keyspace', { description: 'Only this keyspace; all of them when left out' }),
-  (name, exchange) => (name === undefined ? undefined : exchange.keyspaceNamed(name)),
+/** An unknown field would be ignored, so that a change meant for one keyspace would reach all. */
+const NO_KEYSPACE = inQueryToo(
+  converted(text('keyspace', { description: 'Refused: a change applies to all keyspaces' }), (name) => {
+    if (name === undefined) return;
+    throw new KvorumError('bad_request', 'A change of members applies to all keyspaces: leave "keyspace" out');
+  }),
 );
 const DETACH = flag('detach', { description: 'Answer once the intent is recorded; `changes` shows its progress' });
 const RECORDED = part.document('The intent is recorded', CHANGED);
@@ -222,7 +221,7 @@ const MEMBER_FIELDS = {
   },
   promote: flag('promote', { description: 'Wait until it has caught up, and make it a voter' }),
   timeoutMs: timeout('Timeout of the whole change; 60000 by default with promote'),
-  keyspace: ONLY_KEYSPACE,
+  keyspace: NO_KEYSPACE,
   detach: DETACH,
   replaces: converted(text('replaces', { description: 'A member that leaves in exchange; implies promote' }), (id) =>
     id === undefined ? undefined : idNamed(id),
@@ -265,7 +264,8 @@ export const MEMBER_ROUTES: readonly RouteSpec[] = [
       change(
         exchange,
         { op: 'add', id, member: memberInfo(exchange, values), promote, replaces },
-        { ...values, timeoutMs },
+        timeoutMs,
+        values.detach,
       );
     },
   }),
@@ -279,12 +279,12 @@ export const MEMBER_ROUTES: readonly RouteSpec[] = [
       id: ID_IN_PATH,
       wait: flag('wait', { description: 'Wait until it has caught up' }),
       timeoutMs: timeout('Timeout of the whole change; 60000 by default with wait'),
-      keyspace: ONLY_KEYSPACE,
+      keyspace: NO_KEYSPACE,
     },
     bodyIs: 'optional',
     response: part.responses([...PROBLEMS, 415], { 200: part.document('The replica is a voter', CHANGED) }),
-    handle: (exchange, { id, keyspace, wait, timeoutMs = wait ? CATCH_UP_MS : CHANGE_MS }) =>
-      change(exchange, { op: 'promote', id, wait }, { keyspace, timeoutMs }),
+    handle: (exchange, { id, wait, timeoutMs = wait ? CATCH_UP_MS : CHANGE_MS }) =>
+      change(exchange, { op: 'promote', id, wait }, timeoutMs),
   }),
   route('POST', '/admin/members/:id/cancel', {
     id: 'cancelMemberChange',
@@ -372,14 +372,14 @@ export const MEMBER_ROUTES: readonly RouteSpec[] = [
           'Timeout of the whole change; 16000 by default unless the removal is blocked. The clients of the replica get up to half of a given timeout to leave, otherwise about 4 s',
         ),
       ),
-      keyspace: inQueryToo(ONLY_KEYSPACE),
+      keyspace: NO_KEYSPACE,
       detach: inQueryToo(DETACH),
     },
     bodyIs: 'optional',
     response: part.responses(PROBLEMS, { 200: part.document('The replica is removed', CHANGED), 202: RECORDED }),
-    handle: (exchange, { detach, id, keyspace, timeoutMs }) => {
+    handle: (exchange, { detach, id, timeoutMs }) => {
       const request = { op: 'remove', id, hasDefaultTimeout: timeoutMs === undefined } as const;
-      change(exchange, request, { detach, keyspace, timeoutMs: timeoutMs ?? REMOVAL_MS });
+      change(exchange, request, timeoutMs ?? REMOVAL_MS, detach);
     },
   }),
 ];

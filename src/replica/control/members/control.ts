@@ -190,10 +190,6 @@ export class MemberRequests implements MemberControl {
     await submitTo(this.#options.group.member, { operations: [admittedPut(id, folder)] });
   }
 
-  exempt(id: ReplicaId): Promise<void> {
-    return this.#update(({ intents }) => ({ ...intents, exempt: [...new Set([...intents.exempt, id])] }));
-  }
-
   /** Stores what `edit` derives from the latest intents. It writes past the keyspace, which a full disk or the fence closes. */
   async #update(edit: (situation: Situation) => Intents, endMs = this.#leaderDeadline(null)): Promise<void> {
     const { group } = this.#options;

@@ -36,7 +36,10 @@ export type Intent = Joining | Leaving;
 export interface Intents {
   /** At most one per replica, oldest first. */
   readonly list: readonly Intent[];
-  /** The replicas whose roles in raft keyspaces an operator sets one keyspace at a time. */
+  /**
+   * The replicas whose roles an operator set in one raft keyspace alone, as releases up to 0.9 allowed. The reconciler leaves
+   * their roles in raft keyspaces as they are, until the replica's next change.
+   */
   readonly exempt: readonly ReplicaId[];
   /** Null before the first change. */
   readonly revision: Revision | null;

@@ -12,8 +12,6 @@ import type {
   Keyspace,
   KeyspaceStatus,
   LeaderlessControl,
-  MembershipRequest,
-  MembershipResult,
   ReadOptions,
   ReadWaiter,
   SemisyncControl,
@@ -77,7 +75,6 @@ export abstract class GroupKeyspace implements Keyspace, GroupAdmin {
   abstract status(): KeyspaceStatus;
   abstract transferLeader(target: ReplicaId | null): Promise<ReplicaId>;
   abstract memberships(): MembershipPair;
-  abstract changeMembership(request: MembershipRequest, timeoutMs?: number): Promise<MembershipResult>;
   /** The error for a replica that is not, or not yet, a member of the group; null for a member. */
   protected abstract notMember(): KvorumError | null;
 

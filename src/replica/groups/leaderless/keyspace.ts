@@ -17,7 +17,6 @@ import type {
   KeyspaceStatus,
   LeaderlessControl,
   Level,
-  MembershipResult,
   ReadOptions,
   ReadWaiter,
   RequestOptions,
@@ -407,11 +406,6 @@ export class LeaderlessKeyspace extends GroupKeyspace {
   memberships(): MembershipPair {
     const placed = { index: logIndex(0), membership: votersOnly(this.#member.scope.members) };
     return { committed: placed, latest: placed };
-  }
-
-  changeMembership(): Promise<MembershipResult> {
-    const detail = `The members of keyspace ${this.name} are those of the cluster: change them in a keyspace that votes`;
-    return Promise.reject(new KvorumError('unsupported_by_engine', detail));
   }
 }
 

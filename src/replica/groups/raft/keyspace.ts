@@ -7,8 +7,6 @@ import { membershipStatusOf } from './membership-effect.js';
 import type {
   Consistency,
   KeyspaceStatus,
-  MembershipRequest,
-  MembershipResult,
   OrderedConsistency,
   ReadOptions,
   ReadWaiter,
@@ -132,11 +130,6 @@ export class RaftKeyspace extends OrderedKeyspace {
       checkpointIndex: this.#member.checkpointIndex,
       dataBytes: this.#member.dataBytes,
     };
-  }
-
-  changeMembership(request: MembershipRequest, timeoutMs?: number): Promise<MembershipResult> {
-    const refusal = this.refusal();
-    return refusal === null ? this.#member.changeMembership(request, timeoutMs) : Promise.reject(refusal);
   }
 
   transferLeader(target: ReplicaId | null): Promise<ReplicaId> {

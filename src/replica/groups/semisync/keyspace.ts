@@ -4,7 +4,6 @@ import type { SemisyncStatus } from '../../../engines/semisync/semisync.js';
 import type {
   Consistency,
   KeyspaceStatus,
-  MembershipResult,
   ReadOptions,
   ReadWaiter,
   RequestOptions,
@@ -151,11 +150,6 @@ export class SemisyncKeyspace extends OrderedKeyspace {
       checkpointIndex: this.#member.checkpointIndex,
       dataBytes: this.#member.dataBytes,
     };
-  }
-
-  changeMembership(): Promise<MembershipResult> {
-    const detail = 'The members of a leader-follower keyspace are the voters of the cluster';
-    return Promise.reject(new KvorumError('unsupported_by_engine', detail));
   }
 
   /** Semisync has no leadership transfer, so this succeeds only as a promotion of the local member. */

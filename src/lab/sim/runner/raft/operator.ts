@@ -176,8 +176,8 @@ export class RaftOperator implements Operator {
     // The data directory of a new replica is known once it runs.
     const now = request.op === 'add' ? { ...request, member: world.infoOf(request.member.id) } : request;
     this.#asked = [...this.#recent, { request: now, atMs: world.time.nowMs }];
-    asked.request((keyspace) => {
-      keyspace.admin?.changeMembership(now, ASK_TIMEOUT_MS).catch(() => undefined);
+    asked.request((_keyspace, member) => {
+      if (member.engine === 'raft') member.changeMembership(now, ASK_TIMEOUT_MS).catch(() => undefined);
     });
   }
 }

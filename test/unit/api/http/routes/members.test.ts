@@ -1,5 +1,8 @@
 import t from 'tap';
 import type { ReplicaId } from '../../../../../src/base/brand.js';
+import type { ErrorCode } from '../../../../../src/base/errors/catalogue.js';
+import { KvorumError } from '../../../../../src/base/errors/error.js';
+import type { KeyspaceOutcome, MemberRequest, MemberStep } from '../../../../../src/replica/member-control.js';
 import { createHttpApp, type HttpApp } from '../../../../fixtures/http-app.js';
 import { voters } from '../../../../fixtures/membership.js';
 import { EMPTY, exactly } from '../../../../fixtures/patterns.js';
@@ -8,18 +11,45 @@ const app: HttpApp = await createHttpApp();
 const { ask, router } = app;
 const keyspaces = [router.defaultKeyspace, router.other];
 t.teardown(() => app.close());
+
+/** The reconciler's side: it records each request, and answers with `outcomes`. */
+const members = {
+  changes: [],
+  isCurrent: true,
+  asked: [] as { readonly request: MemberRequest; readonly timeoutMs: number | null }[],
+  outcomes: [] as readonly KeyspaceOutcome[],
+  change(request: MemberRequest, timeoutMs: number | null): Promise<readonly KeyspaceOutcome[]> {
+    this.asked.push({ request, timeoutMs });
+    return Promise.resolve(this.outcomes);
+  },
+};
+
+function done(keyspace: string, ...steps: MemberStep[]): KeyspaceOutcome {
+  return { keyspace, ok: true, done: steps };
+}
+
+function failed(keyspace: string, code: ErrorCode): KeyspaceOutcome {
+  return { keyspace, ok: false, done: [], error: new KvorumError(code, `${keyspace} says no`) };
+}
+
+function setSystem(system: object | undefined): void {
+  Object.assign(router, { system });
+}
+
 t.beforeEach(() => {
   for (const keyspace of keyspaces) {
     keyspace.membership = voters('n1', 'n2', 'n3');
-    keyspace.changes.length = 0;
-    keyspace.failWith = null;
     keyspace.leaderId = router.self;
   }
+  members.asked = [];
+  members.outcomes = [done('default'), done('other')];
+  setSystem({ members, group: router.defaultKeyspace });
 });
 
 const N4 = { id: 'n4', peer: '127.0.0.1:7104', http: '127.0.0.1:8104', redis: '127.0.0.1:6104', region: 'us' };
 
 t.test('members are listed by replica and by keyspace', async (t) => {
+  setSystem(undefined);
   keyspaces[1]!.leaderId = 'n2' as ReplicaId;
   router.other.membership = { ...voters('n1', 'n2'), learners: ['n5' as ReplicaId], removed: ['n3' as ReplicaId] };
   const { json, status } = await ask('GET', '/admin/members');
@@ -41,44 +71,25 @@ t.test('members are listed by replica and by keyspace', async (t) => {
 });
 
 t.test('a replica is added to every keyspace as a learner', async (t) => {
+  members.outcomes = [done('default', 'added'), done('other', 'added')];
   const { json, status } = await ask('POST', '/admin/members', { body: N4 });
   t.equal(status, 201);
-  t.hasStrict(json, {
-    id: 'n4',
-    results: [
-      { keyspace: 'default', ok: true, done: ['added'] },
-      { keyspace: 'other', ok: true, done: ['added'] },
-    ],
-    members: [{ id: 'n1' }, { id: 'n2' }, { id: 'n3' }, { id: 'n4', role: 'learner' }],
-  });
-  for (const { changes } of keyspaces)
-    t.hasStrict(changes, [{ request: { op: 'add', member: { ...N4, folder: null } } }]);
-  const again = await ask('POST', '/admin/members', { body: N4 });
-  t.equal(again.status, 200, 'the request may be repeated');
-  t.matchStrict(again.json, {
-    results: [
-      { ok: true, done: EMPTY },
-      { ok: true, done: EMPTY },
-    ],
-  });
+  t.hasStrict(json, { id: 'n4', results: members.outcomes, members: [{ id: 'n1' }, { id: 'n2' }, { id: 'n3' }] });
+  const request = { op: 'add', id: 'n4', member: { ...N4, folder: null }, promote: false, replaces: undefined };
+  t.strictSame(members.asked, [{ request, timeoutMs: 8000 }]);
+  members.outcomes = [done('default'), done('other')];
+  t.equal((await ask('POST', '/admin/members', { body: N4 })).status, 200, 'the request may be repeated');
 });
 
-t.test('one keyspace alone, promoted when it has caught up', async (t) => {
-  const body = { ...N4, keyspace: 'other', promote: true };
-  const { json, status } = await ask('POST', '/admin/members', { body });
-  t.equal(status, 201);
-  t.hasStrict(json, { results: [{ keyspace: 'other', done: ['added', 'promoted'] }] });
-  t.equal(router.defaultKeyspace.changes.length, 0);
-  t.hasStrict(router.other.changes[1], { request: { op: 'promote', replica: 'n4', untilCaughtUp: true } });
-  t.ok((router.other.changes[1]?.timeoutMs ?? 0) > 30_000, 'with more time than other changes');
+t.test('an addition that waits for the promotion gets more time, and a detached one none', async (t) => {
+  await ask('POST', '/admin/members', { body: { ...N4, promote: true } });
+  t.equal((await ask('POST', '/admin/members', { body: { ...N4, detach: true } })).status, 202);
+  t.hasStrict(members.asked, [{ request: { promote: true }, timeoutMs: 60_000 }, { timeoutMs: null }]);
 });
 
 t.test('fields that the topology has of a replica may be left out', async (t) => {
-  router.defaultKeyspace.membership = voters('n1', 'n2');
-  t.equal((await ask('POST', '/admin/members', { body: { id: 'n3', keyspace: 'default' } })).status, 201);
-  t.hasStrict(router.defaultKeyspace.changes[0]?.request, {
-    member: { id: 'n3', peer: '127.0.0.1:7103', region: 'eu' },
-  });
+  await ask('POST', '/admin/members', { body: { id: 'n3' } });
+  t.hasStrict(members.asked, [{ request: { member: { id: 'n3', peer: '127.0.0.1:7103', region: 'eu' } } }]);
   t.matchStrict((await ask('POST', '/admin/members', { body: { id: 'n9' } })).json, {
     status: 400,
     code: exactly('bad_request'),
@@ -87,34 +98,40 @@ t.test('fields that the topology has of a replica may be left out', async (t) =>
 });
 
 t.test('promotion and removal', async (t) => {
-  await ask('POST', '/admin/members', { body: N4 });
-  const promoted = await ask('POST', '/admin/members/n4/promote');
-  t.hasStrict(promoted, { status: 200, json: { results: [{ done: ['promoted'] }, { done: ['promoted'] }] } });
-  t.hasStrict(router.other.changes.at(-1)?.request, { op: 'promote', replica: 'n4', untilCaughtUp: false });
-  const waiting = await ask('POST', '/admin/members/n4/promote', { body: { wait: true, keyspace: 'other' } });
-  t.hasStrict(waiting.json, { results: [{ keyspace: 'other', ok: true, done: EMPTY }] });
-  t.matchStrict(router.other.changes.at(-1)?.request, { untilCaughtUp: true });
-  const removed = await ask('DELETE', '/admin/members/n4?timeout_ms=700');
-  t.hasStrict(removed.json, {
-    results: [{ done: ['removed'] }, { done: ['removed'] }],
-    keyspaces: [{ removed: ['n4'] }],
-  });
-  t.ok((router.defaultKeyspace.changes.at(-1)?.timeoutMs ?? 1000) <= 700);
-  const one = await ask('DELETE', '/admin/members/n3?keyspace=other');
-  t.hasStrict(one.json, { results: [{ keyspace: 'other', done: ['removed'] }] });
+  t.equal((await ask('POST', '/admin/members/n4/promote')).status, 200);
+  t.equal((await ask('POST', '/admin/members/n4/promote', { body: { wait: true } })).status, 200);
+  t.equal((await ask('DELETE', '/admin/members/n4?timeout_ms=700')).status, 200);
+  t.equal((await ask('DELETE', '/admin/members/n4')).status, 200);
+  t.strictSame(members.asked, [
+    { request: { op: 'promote', id: 'n4', wait: false }, timeoutMs: 8000 },
+    { request: { op: 'promote', id: 'n4', wait: true }, timeoutMs: 60_000 },
+    { request: { op: 'remove', id: 'n4', hasDefaultTimeout: false }, timeoutMs: 700 },
+    { request: { op: 'remove', id: 'n4', hasDefaultTimeout: true }, timeoutMs: 16_000 },
+  ]);
 });
 
-t.test('a change of one keyspace is one of that alone, wherever it is named', async (t) => {
-  const only = { results: [{ keyspace: 'other' }] };
-  t.hasStrict((await ask('POST', '/admin/members?keyspace=other', { body: N4 })).json, only);
-  t.hasStrict((await ask('POST', '/admin/members/n4/promote?keyspace=other&wait=true')).json, only);
-  t.matchStrict(router.other.changes.at(-1)?.request, { untilCaughtUp: true });
-  t.hasStrict((await ask('DELETE', '/admin/members/n4', { body: { keyspace: 'other' } })).json, only);
-  t.equal(router.defaultKeyspace.changes.length, 0);
+t.test('a change of one keyspace is refused, wherever it is named, and never widened to all', async (t) => {
+  const refused = { status: 400, code: exactly('bad_request'), detail: /applies to all keyspaces/ };
+  for (const [method, path, body] of [
+    ['POST', '/admin/members', N4],
+    ['POST', '/admin/members/n4/promote', {}],
+    ['DELETE', '/admin/members/n3', {}],
+  ] as const) {
+    for (const keyspace of ['other', 'default']) {
+      t.matchStrict((await ask(method, `${path}?keyspace=${keyspace}`, { body })).json, refused);
+      t.matchStrict((await ask(method, path, { body: { ...body, keyspace } })).json, refused);
+    }
+  }
+  t.strictSame(members.asked, []);
 });
 
-t.test('a refusal in one keyspace shows what was done in the others, and may be repeated', async (t) => {
-  router.defaultKeyspace.failWith = 'change_pending';
+t.test('a cluster without a system group has the members of its topology', async (t) => {
+  setSystem(undefined);
+  t.hasStrict((await ask('DELETE', '/admin/members/n3')).json, { code: 'unsupported_operation' });
+});
+
+t.test('a refusal in one keyspace shows what was done in the others', async (t) => {
+  members.outcomes = [failed('default', 'change_pending'), done('other', 'added')];
   const { headers, json, status } = await ask('POST', '/admin/members', { body: N4 });
   t.equal(status, 503);
   t.equal(headers['retry-after'], '1');
@@ -128,15 +145,10 @@ t.test('a refusal in one keyspace shows what was done in the others, and may be 
       { keyspace: 'other', ok: true, done: ['added'] },
     ],
   });
-  router.defaultKeyspace.failWith = null;
-  t.hasStrict((await ask('POST', '/admin/members', { body: N4 })).json, {
-    results: [{ done: ['added'] }, { done: EMPTY }],
-  });
 });
 
 t.test('an unknown outcome is reported before any refusal', async (t) => {
-  router.defaultKeyspace.failWith = 'would_lose_quorum';
-  router.other.failWith = 'outcome_unknown';
+  members.outcomes = [failed('default', 'would_lose_quorum'), failed('other', 'outcome_unknown')];
   const { json } = await ask('DELETE', '/admin/members/n2');
   t.hasStrict(json, {
     status: 504,
@@ -160,9 +172,8 @@ t.test('every refusal has its status', async (t) => {
     outcome_unknown: 504,
   } as const;
   for (const [code, status] of Object.entries(statuses)) {
-    router.defaultKeyspace.failWith = code as keyof typeof statuses;
-    const body = { keyspace: 'default' };
-    t.hasStrict((await ask('POST', '/admin/members/n4/promote', { body })).json, { code, status }, code);
+    members.outcomes = [failed('default', code as keyof typeof statuses)];
+    t.hasStrict((await ask('POST', '/admin/members/n4/promote')).json, { code, status }, code);
   }
 });
 
@@ -183,14 +194,14 @@ t.test('what makes no sense is refused before anything is changed', async (t) =>
   await refused({ ...N4, peer: '127.0.0.1:7102' }, /is the peer address of n2/, 'already_member');
   await refused({ ...N4, promote: 'yes' }, /"promote" must be true or false/);
   await refused({ ...N4, timeout_ms: 0 }, /timeout_ms must be an integer from 1/);
-  await refused({ ...N4, keyspace: 'nope' }, /no keyspace "nope"/, 'unknown_keyspace');
   t.hasStrict((await ask('POST', '/admin/members', { body: 'id=n4' })).json, { code: 'unsupported_media_type' });
   t.hasStrict((await ask('DELETE', '/admin/members/%ff')).json, { code: 'bad_request' });
   t.hasStrict((await ask('PUT', '/admin/members/n4')).json, { status: 405, allow: ['DELETE'] });
-  for (const { changes } of keyspaces) t.equal(changes.length, 0);
+  t.strictSame(members.asked, []);
 });
 
 t.test('status shows what the replica is, and the membership', async (t) => {
+  setSystem(undefined);
   router.other.membership = { ...voters('n2', 'n3'), learners: ['n1' as ReplicaId] };
   t.hasStrict((await ask('GET', '/status')).json, {
     keyspaces: [

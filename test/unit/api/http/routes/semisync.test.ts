@@ -257,9 +257,4 @@ t.test('status and members show who follows how far', async (t) => {
     n2?.keyspaces.find((each) => (each as { keyspace: string }).keyspace === 'feed'),
     { role: 'voter', match_index: 6, lag: 0, active: true },
   );
-  const add = await ask('POST', '/admin/members', { body: { id: 'n4', peer: '127.0.0.1:7104', keyspace: 'feed' } });
-  t.matchStrict(add.json, { code: exactly('unsupported_operation'), detail: /are the voters of the cluster/ });
-  t.hasStrict(add.json, { title: 'The operation is not possible here' });
-  t.hasStrict((await ask('DELETE', '/admin/members/n3?keyspace=feed')).json, { code: 'unsupported_operation' });
-  t.strictSame(router.feed.changes, []);
 });

@@ -130,9 +130,6 @@ t.test('what needs an order of all writes is refused with the reason (rule G9: d
     t.equal((await read(keyspace, 'k', consistency)).code, 'unsupported_consistency');
   }
   await t.rejects(adminOf(keyspace).transferLeader(null), { code: exactly('unsupported_by_engine') });
-  await t.rejects(adminOf(keyspace).changeMembership({ op: 'remove', replica: replicaId('n1') }), {
-    code: exactly('unsupported_by_engine'),
-  });
 });
 
 t.test('a delete of several keys is several deletes with one answer', async (t) => {

@@ -74,9 +74,6 @@ t.test('the members are the voters of the cluster, which are changed elsewhere',
   t.strictSame(adminOf(keyspace).memberships().committed.membership.voters, ['n1', 'n2']);
   t.equal(member.membershipStatus, 'voter');
   t.equal(semisyncOf(keyspace).followers, 1);
-  await t.rejects(adminOf(keyspace).changeMembership({ op: 'remove', replica: cluster.node('n2').id }), {
-    code: exactly('unsupported_by_engine'),
-  });
   await t.rejects(adminOf(keyspace).transferLeader('n2' as never), { code: exactly('unsupported_by_engine') });
   t.matchStrict(storage.log.recovered.get(FEED) ?? null, null, 'a fresh folder');
   t.hasStrict(adminOf(keyspace).status(), {

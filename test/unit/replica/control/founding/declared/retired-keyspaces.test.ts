@@ -1,8 +1,8 @@
 import t, { type Test } from 'tap';
-import { assertDefined } from '../../../../../../src/base/assert.js';
+import { assert, assertDefined } from '../../../../../../src/base/assert.js';
 import { groupId } from '../../../../../../src/base/brand.js';
 import { KvorumError } from '../../../../../../src/base/errors/error.js';
-import { changeMembers } from '../../../../../../src/replica/routing/keyspace-members.js';
+import { changeDefaultAlone } from '../../../../../fixtures/one-keyspace.js';
 import { submit } from '../../../../../fixtures/replica/scripts.js';
 import { VirtualCluster } from '../../../../../fixtures/virtual-cluster.js';
 import { add, found, put } from '../../members/support.js';
@@ -126,8 +126,11 @@ t.test('a replica that was added to another keyspace only does not wait to join 
     await cluster.sleep(4000);
   }
   await cluster.start('n4');
-  const { router } = cluster.node('n1');
-  await changeMembers(router, add('n4'), 20_000, router.keyspace('default'));
+  const { replica } = cluster.node('n1');
+  const request = add('n4');
+  assert(request.op === 'add', 'an addition');
+  await changeDefaultAlone(replica, { op: 'add', member: request.member });
+  await changeDefaultAlone(replica, { op: 'promote', replica: request.id, untilCaughtUp: true });
   await cluster.sleep(2000);
   const { declared, members } = cluster.node('n4').replica;
   t.strictSame([members.has(GROUP), declared?.unjoinedGroup], [true, undefined]);
