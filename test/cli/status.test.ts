@@ -1,6 +1,7 @@
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import t from 'tap';
+import { QUIET_STATUS } from '../fixtures/status.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { run, Server, writeTopology } from './program.js';
 
@@ -26,19 +27,14 @@ t.test('status names whom a cluster waits for at first', async (t) => {
 
 t.test('a replica that the others refuse is reported with their reason', async (t) => {
   const status = {
+    ...QUIET_STATUS,
     id: 'n4',
-    cluster: 'test',
-    version: '0.2.0',
-    uptime_ms: 1,
     ready: false,
-    draining: false,
     not_ready: [
       { name: 'admission', detail: 'n1 knows n4 with another data directory' },
       { name: 'group default/0', detail: 'waits to be added' },
     ],
     keyspaces: [{ keyspace: 'default', engine: 'raft', leader: null, member: null }],
-    replicas: [],
-    links: [],
   };
   const server = createServer((_, response) => response.end(JSON.stringify(status)));
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve));

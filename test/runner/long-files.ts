@@ -113,6 +113,7 @@ export const LONG_FILES: readonly string[] = [
   'compat/client',
   'compat/collections',
   'compat/effects',
+  'compat/held-level',
   'compat/locks',
   'compat/pinned/level-0',
   'compat/pinned/unfinished-import',

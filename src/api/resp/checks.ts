@@ -2,7 +2,7 @@ import { LIMITS } from '../../base/limits.js';
 import { isScript } from '../../commands/scripts.js';
 import { CALLS, keySizeError, valueSizeError, type SizeLimits } from '../../commands/table.js';
 import { LOOKUPS_MAX } from './limits.js';
-import { type CommandMetadata } from './metadata.js';
+import type { CommandMetadata } from './metadata.js';
 import { Refusal, tooLarge } from './replies.js';
 import type { Request } from './request.js';
 

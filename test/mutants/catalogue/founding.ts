@@ -62,6 +62,6 @@ export const FOUNDING_MUTANTS: readonly Mutant[] = [
     title: 'a keyspace without a term keeps founders that are gone, and blocks the next removal',
     rule: 'M4',
     test: 'test/unit/replica/control/founding/declared/life-cycle.test.ts',
-    edits: [edit(DECLARED, 'if (gone === 0)', 'if (true)')],
+    edits: [edit(DECLARED, 'this.#abandonUnused(reconciler.intents);', '')],
   },
 ];

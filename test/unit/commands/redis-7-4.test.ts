@@ -116,8 +116,8 @@ t.test('RESTORE tells the hashes of Valkey and Redis apart under the footer of R
   }
 });
 
-t.test('scripts behave as in Redis 7.0 until the level has risen', async (t) => {
-  const evaluate = (level: number, text: string): string => {
+t.test('scripts behave as in Redis 7.4', async (t) => {
+  const evaluate = (text: string): string => {
     const source = latin1ToBytes(text);
     const call = {
       name: 'eval',
@@ -126,18 +126,15 @@ t.test('scripts behave as in Redis 7.0 until the level has risen', async (t) => 
     };
     const state = new KvState(new MapBase(), { revision: 0 as Revision, size: 0, timeMs: 1000 });
     const options = { wantsReplies: true, limits: DEFAULT_LIMITS };
-    return textOf(stageCalls(state, { ...LIMITS, level, list: [call] }, options).replies[0] ?? null);
+    return textOf(stageCalls(state, { ...LIMITS, level: 8, list: [call] }, options).replies[0] ?? null);
   };
-  const scripts: readonly (readonly [source: string, before: RegExp, after: string])[] = [
-    ["return redis.call('echo', 0.1)", /^0\.10000000000000001$/, '0.1'],
-    ["redis.call('zadd', 'z', '0.1', 'm') return redis.call('zscore', 'z', 'm')", /^0\.10000000000000001$/, '0.1'],
-    ['return type(os.clock())', /nonexistent global variable 'os'/, 'number'],
-    ["return redis.call('blpop', 'l', 0)", /not allowed from script/, '$-1'],
-    ["return redis.call('xread', 'block', 0, 'streams', 's', '$')", /not allowed with BLOCK/, '$-1'],
-    ["return redis.call('wait', 1, 0)", /not allowed from script/, ':0'],
+  const scripts: readonly (readonly [source: string, reply: string])[] = [
+    ["return redis.call('echo', 0.1)", '0.1'],
+    ["redis.call('zadd', 'z', '0.1', 'm') return redis.call('zscore', 'z', 'm')", '0.1'],
+    ['return type(os.clock())', 'number'],
+    ["return redis.call('blpop', 'l', 0)", '$-1'],
+    ["return redis.call('xread', 'block', 0, 'streams', 's', '$')", '$-1'],
+    ["return redis.call('wait', 1, 0)", ':0'],
   ];
-  for (const [source, before, after] of scripts) {
-    t.matchStrict(evaluate(3, source), before, source);
-    t.equal(evaluate(4, source), after, source);
-  }
+  for (const [source, reply] of scripts) t.equal(evaluate(source), reply, source);
 });

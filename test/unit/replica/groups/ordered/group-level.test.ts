@@ -45,7 +45,7 @@ t.test(
     const [old, raised] = [machineAfter(), machineAfter(RAISE)];
     t.strictSame([raised.reader.level, raised.reader.revision], [1, 0]);
     t.not(raised.digest(), old.digest());
-    t.equal(old.freeze().meta[0], 1, 'level 0 keeps the format of the releases');
+    t.equal(KvStateMachine.open(EMPTY, old.freeze().meta).reader.level, 0);
     const { meta } = raised.freeze();
     t.equal(KvStateMachine.open(EMPTY, meta).reader.level, 1);
     t.matchStrict(

@@ -1,7 +1,7 @@
 import t, { type Test } from 'tap';
 import { groupId } from '../../../../../../src/base/brand.js';
 import type { SemisyncMember } from '../../../../../../src/replica/groups/semisync/member.js';
-import type { VirtualCluster } from '../../../../../fixtures/virtual-cluster.js';
+import { VirtualCluster } from '../../../../../fixtures/virtual-cluster.js';
 import { add, remove } from '../../members/support.js';
 import { changed, grow, holds, put, start, THREE, voters } from './support.js';
 
@@ -47,12 +47,10 @@ void t.test('a keyspace closes once it has left all topologies, and returns with
   for (const id of ['n3', 'n4']) await holds(cluster, id, 'orders');
 });
 
-void t.test('a keyspace whose founders were removed before it ran begins after the upgrade', async (t) => {
+void t.test('a keyspace whose founders were removed before it ran begins with the present voters', async (t) => {
   const cluster = await grow(t, {});
   await changed(cluster, 'n2', remove('n1'));
   await cluster.stop('n1');
-  for (const id of ['n2', 'n3']) await start(cluster, id, ORDERED);
-  await cluster.sleep(3000);
   for (const id of ['n2', 'n3']) await start(cluster, id, ORDERED);
   for (const name of Object.keys(ORDERED)) t.equal(await put(cluster, ['n2', 'n3'], name), 'n2,n3');
 });
@@ -106,6 +104,27 @@ void t.test('a new keyspace outlasts two of three founders', async (t) => {
   await cluster.sleep(4000);
   t.equal(await changed(cluster, 'n2', remove('n1')).catch(String), undefined, 'the removal ends');
   for (const name of Object.keys(ORDERED)) t.equal(await put(cluster, ['n2', 'n4'], name), 'n2,n4');
+});
+
+void t.test('a keyspace that has seen no term gives up its founders once one is gone', async (t) => {
+  const replicas = THREE.map(() => ({}));
+  const cluster = new VirtualCluster(t, {
+    topology: { replicas },
+    hasDisks: true,
+    setup: (id) => (id === 'n4' ? { topology: { replicas: [...replicas, { joining: true }] } } : {}),
+  });
+  for (const id of THREE) await start(cluster, id, id === 'n3' ? ORDERED : {});
+  // n3 begins its keyspaces with the founders, and is cut off before it can report them.
+  await cluster.until('the bootstrap', () => cluster.running.every(({ replica }) => replica.admission.open));
+  for (const id of ['n1', 'n2', 'n4']) cluster.network.cut('n3', id);
+  await start(cluster, 'n4');
+  await changed(cluster, 'n2', add('n4'));
+  await changed(cluster, 'n2', remove('n1'));
+  await cluster.stop('n1');
+  for (const id of ['n2', 'n4']) cluster.network.heal('n3', id);
+  await cluster.until('the group at n4', () => cluster.node('n4').replica.members.has(groupId('orders', 0)));
+  t.strictSame(cluster.node('n4').replica.raftMember(groupId('orders', 0)).founders.voters, ['n2', 'n3', 'n4']);
+  t.equal(await put(cluster, ['n2', 'n4'], 'orders'), 'n2,n3,n4');
 });
 
 void t.test('a new initial membership answers a pending promotion', async (t) => {
