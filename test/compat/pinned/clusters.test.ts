@@ -7,14 +7,14 @@ import { SUPPORTED_LEVEL } from '../../../src/state-machine/supported-level.js';
 import { run } from '../../cli/program.js';
 import { TestCluster } from '../../cluster/test-cluster.js';
 import { campaign } from '../../fixtures/calm.js';
-import { IS_LONG } from '../../fixtures/effort.js';
+import { effort, IS_LONG } from '../../fixtures/effort.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 import { retryUntil, until } from '../../fixtures/until.js';
 import { RELEASES } from '../build.js';
 import { unpackArchive } from './archive.js';
 import { headersOf, keyOf, missingAt, send, valueOf, type ClusterFacts, type Write } from './killed-cluster.js';
 
-t.setTimeout(600_000);
+t.setTimeout(effort(600_000, 2_400_000));
 
 const RECORDINGS = [
   ...RELEASES.flatMap((release) => [release, `${release}-replaced`]),
