@@ -13,7 +13,8 @@ function isReported(engine: string, role: string, voters: string[], outgoing: st
   const member = {
     engine,
     group: groupBetween(record, 0, SELF),
-    [engine === 'raft' ? 'raft' : 'core']: { leader: null, role },
+    core: { role },
+    leader: null,
     logEnd: { index: 5, term: 2 },
     membershipStatus: voters.includes(SELF) ? 'voter' : 'unknown',
     memberships: { latest: { membership: { voters, outgoing } } },

@@ -17,7 +17,7 @@ class FakeMember {
   readonly stats = { snapshotsReceived: 0, integrityMismatches: 0 };
   readonly logEnd = { index: 5, term: 1 };
   readonly memberships = { committed: { index: 0 }, latest: { index: 0, membership: { voters: IDS, outgoing: [] } } };
-  readonly raft = { role: 'follower' };
+  isLeader = false;
   afterEntry: (() => void) | null = null;
   appliedIndex = 5;
   appliedTerm = 1;
@@ -38,7 +38,7 @@ class FakeMember {
 /** Three members, of which the first leads. Messages arrive at once. */
 function group(rateBytes = 2 * 1024 * 1024) {
   const members = [new FakeMember(), new FakeMember(), new FakeMember()] as const;
-  members[0].raft.role = 'leader';
+  members[0].isLeader = true;
   let nowMs = 0;
   const memberOf = (at: number) => members[at] as unknown as AnyMember;
   const comparisons: Comparison[] = members.map((member, at) => {

@@ -66,7 +66,7 @@ t.test('a halted member is stopped once it has answered its writes, and has hand
     const member = {
       engine: 'semisync',
       group,
-      core: { role },
+      isLeader: role === 'leader',
       writes: { pendingBatches: deferredEntries, deferredEntries },
       reads: { pendingBatches: 0 },
       sessions: { waiting: 0 },
