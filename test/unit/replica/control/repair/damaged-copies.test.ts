@@ -124,8 +124,7 @@ t.test('the damage of a group ends when the replica gives the group up, with or 
 });
 
 t.test('a member that becomes the leader long after its damage was found has the time to hand over', async (t) => {
-  const core = { role: 'follower' };
-  const member = { engine: 'semisync', group, core, logEnd: { index: 0 } };
+  const member = { engine: 'semisync', group, isLeader: false, logEnd: { index: 0 } };
   let [id, nowMs] = [0, 0];
   const copies = new DamagedCopies({
     members: new Map([[group, member]]),
@@ -143,7 +142,7 @@ t.test('a member that becomes the leader long after its damage was found has the
   };
   copies.report(group, new KvorumError('checkpoint_corrupt'));
   t.ok(isOverdueAt(10_000));
-  core.role = 'leader';
+  member.isLeader = true;
   t.ok(isOverdueAt(10_050), 'no peer can take over');
   copies.onResponse(group, { from: 'n2', id, isSound: true, isVerified: false } as RebuildResponse);
   t.notOk(isOverdueAt(11_999), 'calls wait for the sound peer');
