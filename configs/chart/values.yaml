@@ -75,7 +75,7 @@ backup:
     requests: { cpu: 250m, memory: 512Mi }
     limits: { memory: 1Gi }
 
-# The continuous archive of docs/backup.md. Naming a target or a claim turns it on.
+# The continuous archive of docs/archive.md. Naming a target or a claim turns it on.
 archive:
   # s3://bucket/prefix
   target: ''
@@ -87,6 +87,8 @@ archive:
   claimName: ''
   # How long past times stay restorable, such as 30d. If empty: as long as before, or 7d for a new archive.
   keep: ''
+  # The archive's present retention, which confirms a shorter `keep`.
+  shortenFrom: ''
   # Further pods are standbys. With a claim, they need one that several nodes can mount.
   replicas: 1
   resources:

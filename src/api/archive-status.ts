@@ -60,9 +60,11 @@ function detailOf(
 
 export function archiveWarnings(router: Router): readonly Warning[] {
   const { historyId } = router;
-  return archivesOf(router).flatMap((record) => {
+  return archivesOf(router).flatMap((record): Warning | readonly Warning[] => {
     const view = viewOf(record, router.nowMs());
     const isRecovered = historyId !== null && (record.historyId ?? historyId) !== historyId;
-    return view.lag_ms > BEHIND_MS ? { name: 'archive_behind', detail: detailOf(view, isRecovered) } : [];
+    if (view.lag_ms > BEHIND_MS) return { name: 'archive_behind', detail: detailOf(view, isRecovered) };
+    const detail = visible(`The archiver of ${view.target} reports: ${view.trouble}`);
+    return view.is_running && view.trouble !== null ? { name: 'archive_failing', detail } : [];
   });
 }

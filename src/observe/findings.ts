@@ -103,6 +103,7 @@ const OF_CLUSTER: readonly string[] = [
   'partitions_unavailable',
   'copies_missing',
   'archive_behind',
+  'archive_failing',
 ];
 const OF_CHANGES: readonly string[] = ['member_change_blocked', 'member_joining', 'member_leaving'];
 

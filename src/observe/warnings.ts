@@ -34,6 +34,7 @@ export const WARNING_NAMES = [
   'peer_not_admitted',
   'history_lost',
   'archive_behind',
+  'archive_failing',
 ] as const;
 export type WarningName = (typeof WARNING_NAMES)[number];
 

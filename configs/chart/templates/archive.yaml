@@ -41,6 +41,10 @@ spec:
             - --keep
             - {{ quote . }}
             {{- end }}
+            {{- with $archive.shortenFrom }}
+            - --shorten-from
+            - {{ quote . }}
+            {{- end }}
           env: {{- include "kvorum.commandEnv" . | nindent 12 }}
           {{- with $archive.existingSecret }}
           envFrom: [{ secretRef: { name: {{ quote . }} } }]

@@ -44,6 +44,7 @@ export function archiveCommand(): Command {
 
 interface RunFlags {
   readonly keep?: number;
+  readonly shortenFrom?: number;
   readonly copyEvery: number;
 }
 
@@ -52,12 +53,17 @@ function runCommand(): Command {
   return clientCommand('run', 'Archive the cluster until Ctrl-C; a second archiver of the target is a standby')
     .argument('<target>', TARGET)
     .option('--keep <time>', 'how long past times stay restorable (default: as before; 7d for a new archive)', duration)
+    .option(
+      '--shorten-from <time>',
+      "confirm a shorter --keep, which deletes history, by naming the archive's present one",
+      duration,
+    )
     .addOption(copyEvery.argParser(duration).default(duration('1h'), '1h'))
     .addHelpText('after', examples('archive run s3://bucket/shop --keep 30d', 'archive run /mnt/archive/shop'))
     .action(run);
 }
 
-async function run(address: string, { copyEvery, keep }: RunFlags, command: Command): Promise<void> {
+async function run(address: string, { copyEvery, keep, shortenFrom }: RunFlags, command: Command): Promise<void> {
   using client = clientOf(command);
   const source = clusterSource(client);
   // The archiver outlasts every error, but a wrong login at its start is a mistake of the command line.
@@ -70,6 +76,7 @@ async function run(address: string, { copyEvery, keep }: RunFlags, command: Comm
     source,
     target,
     keepMs: keep,
+    shortenFromMs: shortenFrom,
     copyEveryMs: copyEvery,
     newWriter: () => randomBytes(6).toString('hex'),
     clock: systemClock,

@@ -3,8 +3,8 @@ import { isKvorumError, KvorumError } from '../../base/errors/error.js';
 import { keepAuditing } from './audit.js';
 import { CatalogFollower, checkCluster, completeCatalog } from './catalog.js';
 import { Chains, type ChainTuning } from './chains.js';
-import { keepExpiring } from './expiry.js';
-import { retentionOf } from './retention.js';
+import { keepExpiring, keepSweeping } from './expiry.js';
+import { retentionOf, type WantedRetention } from './retention.js';
 import { isDamage, openArchive, type OpenedArchive } from './segments.js';
 import { CLAIM_MS, type ArchiveSource, type Catalog, type Report, type Verdict } from './source.js';
 import type { ArchiveTarget } from './target.js';
@@ -37,11 +37,9 @@ export const DEFAULT_TUNING: Tuning = {
   reportMs: CLAIM_MS / 4,
 };
 
-export interface ArchiverOptions extends TenureOptions {
+export interface ArchiverOptions extends TenureOptions, WantedRetention {
   readonly source: ArchiveSource;
   readonly target: ArchiveTarget;
-  /** For how long past times stay restorable; if undefined, as long as the archive remembers. */
-  readonly keepMs: number | undefined;
   /** The time between two copies of a leaderless keyspace. */
   readonly copyEveryMs: number;
   /** Returns a random id of up to 32 digits and lower-case letters. */
@@ -94,7 +92,7 @@ export class Archiver {
 
   /** Waits as a standby until the cluster grants the claim. Resolves to null if the claim is lost or given up at once. */
   async #claim(tenure: Tenure): Promise<Claim | null> {
-    const { keepMs, newWriter, onNotice, source, target } = this.#options;
+    const { newWriter, onNotice, source, target } = this.#options;
     const writer = newWriter();
     const open = async (): Promise<Pick<Claim, 'catalog' | 'opened'>> => {
       const opened = await tenure.retry(`reading ${target.address}`, () =>
@@ -117,7 +115,7 @@ export class Archiver {
         this.#report({ writer, reports: contents?.summary.reports ?? 0 }),
       );
     const first = await open();
-    const retention = retentionOf(keepMs, first.opened.contents);
+    const retention = retentionOf(this.#options, first.opened.contents);
     for (let isSaid = false; this.#checked(await ask(first.opened)) === null; isSaid = true) {
       if (!isSaid)
         onNotice(`standby: another archiver writes ${target.address}. This one would go on ${retention.text}`);
@@ -162,11 +160,12 @@ export class Archiver {
 
   async #write(tenure: Tenure, { catalog, opened, reports, writer: id }: Claim): Promise<void> {
     const { clock, copyEveryMs, onNotice, source, target } = this.#options;
-    const { keepMs, text: keeping } = retentionOf(this.#options.keepMs, opened.contents);
+    const { keepMs, refusal = null, text: keeping } = retentionOf(this.#options, opened.contents);
     // Only a whole chain expires, so a short window needs short chains.
     const tuning = { ...this.#tuning, chainMs: Math.min(this.#tuning.chainMs, keepMs) };
     for (const { message } of opened.damage) onNotice(`${message}; the archive goes on from the state before it`);
     onNotice(`archiving cluster ${catalog.cluster} to ${target.address}, ${keeping}`);
+    tenure.warn('retention', refusal);
     const begun = {
       cluster: catalog.cluster,
       historyId: catalog.historyId,
@@ -208,6 +207,7 @@ export class Archiver {
     tenure.spawn(keepReporting());
     tenure.spawn(follower.run(target.address));
     tenure.spawn(keepExpiring({ target, tenure, writer, keepMs, isClaimed }));
+    tenure.spawn(keepSweeping({ target, tenure, writer, keepMs, isClaimed }));
     tenure.spawn(keepAuditing({ target, tenure, writer, auditMs: tuning.auditMs }));
     await writer.run();
     if (tenure.failure !== null) throw tenure.failure as Error;

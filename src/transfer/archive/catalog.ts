@@ -3,10 +3,12 @@ import { createHash } from 'node:crypto';
 import type { SavedLibrary } from '../backup/format/documents.js';
 import { keyspaceIn, type SavedKeyspace } from '../backup/format/settings.js';
 import { KvorumError } from '../../base/errors/error.js';
+import { utcText } from '../../base/time-text.js';
 import { DROPS_MAX } from '../../replica/control/metadata/archive-notes.js';
 import { partitionName, type Chains } from './chains.js';
 import { recordsOf, type CatalogDocument, type Lifetime, type Summary } from './contents.js';
 import { freeMsOf } from './coverage.js';
+import { unseenAfter } from './retention.js';
 import type { ArchiveSource, Catalog } from './source.js';
 import type { Followed } from './succession.js';
 import type { Tenure } from './tenure.js';
@@ -22,6 +24,9 @@ export interface CatalogOptions {
   /** The time between two copies of a leaderless keyspace. */
   readonly copyEveryMs: number;
 }
+
+/** A cluster whose time is this far behind the archive's will not catch up soon. */
+const BEHIND_MS = 60_000;
 
 function hasLeader({ options: { engine } }: SavedKeyspace): boolean {
   return engine === 'raft' || engine === 'semisync';
@@ -48,6 +53,8 @@ export class CatalogFollower {
   #libraries: { readonly revision: number; readonly functions: readonly SavedLibrary[] } | null = null;
   /** The ids of the lifetimes whose copies are under way. */
   readonly #copying = new Set<string>();
+  /** The monotonic time at which this tenure has read the catalog of the summary's `catalogMs`. */
+  #readMs: number | null = null;
 
   constructor(options: CatalogOptions) {
     this.#options = options;
@@ -65,8 +72,11 @@ export class CatalogFollower {
     for (; !tenure.hasEnded; await tenure.sleep(catalogPollMs)) {
       const catalog = await tenure.retry('reading the catalog', () => completeCatalog(source, writer.summary));
       checkCluster(address, writer.summary, catalog);
-      if (catalog.completeMs > writer.summary.catalogMs) await this.#record(catalog);
-      else this.#follow(catalog, writer.summary.catalogMs); // The chains go on while a clock is behind.
+      const { catalogMs } = writer.summary;
+      const ahead = `the archive reaches to ${utcText(catalogMs)}, which the cluster's clock has not reached, so --at cannot restore the present. Correct that clock, or if it is right, archive to a new prefix or directory`;
+      tenure.warn('time', catalog.completeMs < catalogMs - BEHIND_MS ? ahead : null);
+      if (catalog.completeMs > catalogMs) await this.#record(catalog);
+      else this.#follow(catalog, catalogMs); // The chains go on while a clock is behind.
     }
   }
 
@@ -83,7 +93,7 @@ export class CatalogFollower {
 
   async #record({ completeMs, drops, historyId, librariesRevision: revision, settings }: Catalog): Promise<void> {
     const { source, tenure, writer } = this.#options;
-    const nowMs = Math.floor(completeMs);
+    const [nowMs, readMs] = [Math.floor(completeMs), tenure.options.clock.monotonicMs()];
     // The chains do not wait for the target, and the lifetimes only count once `catalogMs` has passed their start.
     await this.#recordLifetimes({ drops, settings }, nowMs);
     this.#follow({ settings }, nowMs);
@@ -104,7 +114,9 @@ export class CatalogFollower {
       await writer.addBlob([json], (blob) =>
         writer.put({ kind: 'catalog', id: writer.newId(), atMs: nowMs, sha256, blob }, nowMs),
       );
-    writer.updateSummary({ historyId: writer.summary.historyId ?? historyId, catalogMs: nowMs });
+    const unseen = unseenAfter(writer.summary, nowMs, readMs - (this.#readMs ?? readMs));
+    this.#readMs = readMs;
+    writer.updateSummary({ historyId: writer.summary.historyId ?? historyId, catalogMs: nowMs, unseen });
   }
 
   async #recordLifetimes({ drops, settings }: Pick<Catalog, 'drops' | 'settings'>, nowMs: number): Promise<void> {

@@ -110,6 +110,8 @@ export interface Summary {
   readonly dropRevision?: number;
   /** The retention of the last archiver. The next one goes on with it, unless it is given another. */
   readonly keepMs?: number;
+  /** The spans that no archiver has seen pass: outages, and jumps of the clock. Retention does not count them. */
+  readonly unseen?: readonly Span[];
 }
 
 export interface Contents {

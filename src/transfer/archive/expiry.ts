@@ -3,13 +3,14 @@ import { isOvertaken, namesIn } from './audit.js';
 import { readBlob } from './blobs.js';
 import { SEGMENTS } from './names.js';
 import { expiryOf, sweep } from './retention.js';
-import { isDamage } from './segments.js';
 import type { ArchiveTarget } from './target.js';
 import type { Tenure } from './tenure.js';
 import type { ArchiveWriter } from './writer.js';
 
 /** The longest time between two looks for expired records. Each deletion lists the whole archive. */
 const EXPIRE_MS_MAX = 600_000;
+/** The longest time between two checks whether objects can be deleted. A check sends no request. */
+const SWEEP_MS_MAX = 5000;
 
 export interface ExpiryOptions {
   readonly target: ArchiveTarget;
@@ -20,30 +21,34 @@ export interface ExpiryOptions {
   readonly isClaimed: () => boolean;
 }
 
-/** Deletes what has expired, until the tenure ends. */
+/** Drops the expired records, until the tenure ends. */
 export async function keepExpiring(options: ExpiryOptions): Promise<void> {
-  const { isClaimed, keepMs, target, tenure, writer } = options;
-  for (let swept = 0; !tenure.hasEnded; await tenure.sleep(Math.min(keepMs / 4, EXPIRE_MS_MAX))) {
-    await tenure.retry('expiring old data', () => dropExpired(options));
-    const { neededBlobs, stored } = writer;
-    const first = stored?.segments[0]?.first ?? 0;
-    if (stored === null || first <= swept || !isClaimed()) continue;
-    const hasRival = async (): Promise<boolean> => await isOvertaken(target, stored, await namesIn(target, SEGMENTS));
-    if ((await tenure.retry('listing the archive', hasRival)) || !isClaimed()) continue;
-    await tenure.retry('deleting old objects', () => sweep(target, first, neededBlobs));
-    swept = first;
-  }
+  const { keepMs, tenure } = options;
+  for (; !tenure.hasEnded; await tenure.sleep(Math.min(keepMs / 4, EXPIRE_MS_MAX)))
+    await tenure.retrySlowly('expiring old data', () => dropExpired(options));
 }
 
-/** Drops the expired records, unless what takes their place is damaged. */
+/** Rejects, and keeps the records, unless what takes their place can be read. */
 async function dropExpired({ keepMs, target, tenure, writer }: ExpiryOptions): Promise<void> {
   const expiry = writer.stored && expiryOf(writer.stored, keepMs, tenure.options.clock.wallMs());
-  if (expiry === null) return;
-  try {
-    for (const blob of expiry.successors) for await (const _chunk of readBlob(target, blob));
-  } catch (error) {
-    if (!isDamage(error)) throw error;
-    return tenure.options.onNotice(`${error.message}, so older data is kept`);
-  }
+  if (expiry?.expired.some(({ id }) => writer.records.has(id)) !== true) return;
+  for (const blob of expiry.successors) for await (const _chunk of readBlob(target, blob));
   writer.expire(expiry);
+}
+
+/** Deletes the objects that are no longer needed, until the tenure ends. */
+export async function keepSweeping({ isClaimed, keepMs, target, tenure, writer }: ExpiryOptions): Promise<void> {
+  let swept = 0;
+  const sweepIfDue = async (): Promise<void> => {
+    const { needed, stored } = writer;
+    if (stored === null || needed.first <= swept || !isClaimed()) return;
+    if (await isOvertaken(target, stored, await namesIn(target, SEGMENTS)))
+      return await tenure.sleep(Math.min(keepMs / 4, EXPIRE_MS_MAX));
+    if (!isClaimed()) return;
+    writer.forgetBefore(needed.first);
+    await sweep(target, needed.first, needed.blobs);
+    swept = needed.first;
+  };
+  for (; !tenure.hasEnded; await tenure.sleep(Math.min(keepMs / 4, SWEEP_MS_MAX)))
+    await tenure.retrySlowly('deleting old objects', sweepIfDue);
 }

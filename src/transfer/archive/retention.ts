@@ -1,5 +1,14 @@
 /** Decides what an archive no longer needs. */
-import { blobOf, isUsable, recordsOf, type ArchiveRecord, type Chain, type Contents } from './contents.js';
+import {
+  blobOf,
+  isUsable,
+  recordsOf,
+  type ArchiveRecord,
+  type Chain,
+  type Contents,
+  type Span,
+  type Summary,
+} from './contents.js';
 import { planAt, restorableSpans } from './coverage.js';
 import { BLOBS, originOf, SEGMENTS } from './names.js';
 import type { Blob } from './blobs.js';
@@ -15,17 +24,54 @@ function keepText(keepMs: number): string {
   return `${keepMs / unitMs}${unit}`;
 }
 
-/** The retention that an archiver uses for `contents`, and its description for the operator. */
+/** An archive that keeps less is a trial, and is shortened without a confirmation. */
+const GUARDED_KEEP_MS = 3_600_000;
+
+export interface WantedRetention {
+  /** For how long past times stay restorable; if undefined, as long as the archive remembers. */
+  readonly keepMs: number | undefined;
+  /** Confirms a shorter `keepMs` by naming the archive's retention, so it confirms no later change. */
+  readonly shortenFromMs?: number | undefined;
+}
+
+/** The retention that an archiver uses for `contents`, its description for the operator, and why it is not the wanted one. */
 export function retentionOf(
-  givenMs: number | undefined,
+  { keepMs: givenMs, shortenFromMs }: WantedRetention,
   contents: Contents | null,
-): { readonly keepMs: number; readonly text: string } {
+): { readonly keepMs: number; readonly text: string; readonly refusal?: string } {
   const rememberedMs = contents?.summary.keepMs;
   const keepMs = givenMs ?? rememberedMs ?? NEW_KEEP_MS;
-  const text = `keeping ${keepText(keepMs)}`;
+  const text = `keeping ${keepText(keepMs).replace(/m$/, ' minutes')}`;
   if (rememberedMs === undefined || rememberedMs === keepMs) return { keepMs, text };
+  const old = keepText(rememberedMs);
+  if (keepMs < rememberedMs && rememberedMs >= GUARDED_KEEP_MS && shortenFromMs !== rememberedMs) {
+    const refusal = `--keep ${keepText(keepMs)} is not applied, since ${text} deletes history. To confirm that, add --shorten-from ${old}`;
+    return { keepMs: rememberedMs, text: `keeping ${old}`, refusal };
+  }
   const loss = keepMs < rememberedMs ? ', which deletes the older times' : '';
-  return { keepMs, text: `${text} instead of the archive's ${keepText(rememberedMs)}${loss}` };
+  return { keepMs, text: `${text} instead of the archive's ${old}${loss}` };
+}
+
+/** A shorter span that no archiver has seen is counted like any other time. */
+const UNSEEN_MS_MIN = 60_000;
+
+/** The summary's unseen spans once `catalogMs` moves on to `nowMs`, for which a monotonic clock has measured `measuredMs`. */
+export function unseenAfter(
+  { catalogMs, fromMs, unseen = [] }: Summary,
+  nowMs: number,
+  measuredMs: number,
+): readonly Span[] {
+  const kept = unseen.filter(([, toMs]) => toMs >= fromMs);
+  return catalogMs > 0 && nowMs - catalogMs - measuredMs > UNSEEN_MS_MIN ? [...kept, [catalogMs, nowMs]] : kept;
+}
+
+/** The time from which archivers have seen `keepMs` pass until `endMs`. */
+function windowStart(unseen: readonly Span[], endMs: number, keepMs: number): number {
+  return unseen.reduceRight(
+    (startMs, [fromMs, toMs]) =>
+      fromMs < endMs && toMs > startMs ? startMs - (Math.min(toMs, endMs) - fromMs) : startMs,
+    endMs - keepMs,
+  );
 }
 
 export interface Expiry {
@@ -39,11 +85,12 @@ export interface Expiry {
 
 /**
  * The window ends at the last restorable time, or at the archiver's own time if that is earlier. So the last restorable
- * state always stays, and one wrong clock deletes nothing early. Returns null if nothing has expired.
+ * state always stays. Its length is measured time, so no wrong clock deletes anything early. Returns null if nothing has expired.
  */
 export function expiryOf(contents: Contents, keepMs: number, wallMs: number): Expiry | null {
   const spans = restorableSpans(contents);
-  const startMs = Math.floor(Math.min(spans.at(-1)?.[1] ?? -Infinity, wallMs) - keepMs);
+  const endMs = Math.min(spans.at(-1)?.[1] ?? -Infinity, wallMs);
+  const startMs = Math.floor(windowStart(contents.summary.unseen ?? [], endMs, keepMs));
   if (startMs <= contents.summary.fromMs) return null;
   const fromMs = Math.max(startMs, spans.find(([, toMs]) => toMs >= startMs)?.[0] ?? startMs);
   // The window may begin in a gap of one keyspace, in which the others are still restored.

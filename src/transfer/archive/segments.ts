@@ -117,6 +117,8 @@ export interface OpenedArchive {
   readonly damage: readonly KvorumError[];
   /** The highest number of any segment in the target; 0 if it has none. */
   readonly lastSequence: number;
+  /** The number of the full segment with which `contents` begin; 0 without contents. */
+  readonly fullSequence: number;
   /** The files that are named like later segments, and that no archiver has written. */
   readonly strays: readonly string[];
 }
@@ -152,11 +154,11 @@ export async function openArchive(target: ArchiveTarget): Promise<OpenedArchive>
   const unreadable = new Map<Origin, KvorumError>();
   const tried = new Set<string>();
   const intact: Origin[] = [];
-  const opened = (contents: Contents | null): OpenedArchive => {
+  const opened = (contents: Contents | null, fullSequence = 0): OpenedArchive => {
     const strays = contents === null ? [] : straysAmong([...unreadable.keys()], intact);
     for (const stray of strays) unreadable.delete(stray);
     const lastSequence = listed.find((origin) => !strays.includes(origin))?.sequence ?? 0;
-    return { contents, damage: [...unreadable.values()], lastSequence, strays: strays.map(segmentName) };
+    return { contents, damage: [...unreadable.values()], lastSequence, fullSequence, strays: strays.map(segmentName) };
   };
   for (const newest of listed) {
     const heads: (readonly [Origin, SegmentHead])[] = [];
@@ -166,7 +168,7 @@ export async function openArchive(target: ArchiveTarget): Promise<OpenedArchive>
         const { blocks: _blocks, ...head }: Segment = await readSegment(target, segmentName(origin));
         heads.unshift([origin, head]);
         intact.push(origin);
-        if (head.segments !== undefined) return opened(contentsOf(head, heads));
+        if (head.segments !== undefined) return opened(contentsOf(head, heads), origin.sequence);
         origin = originOf(head.previous ?? '');
       } catch (error) {
         if (!isDamage(error)) throw error;

@@ -6,6 +6,8 @@ import type { Scheduler } from '../../base/scheduler.js';
 
 /** The pauses between the attempts at one step. */
 const RETRY_MS = { first: 100, last: 2000 } as const;
+/** The pauses for a step that can wait, and whose attempts cost many requests: the least one after a refusal, and the longest. */
+const SLOW_RETRY_MS = { refused: 15_000, last: 600_000 } as const;
 /** A step that fails for less than this, as during an election, is not worth a message. */
 const QUIET_MS = 5000;
 
@@ -32,13 +34,23 @@ export class Tenure {
   /** The steps that are failing, by their descriptions. */
   readonly #troubles = new Map<string, { readonly sinceMs: number; text: string | null }>();
 
+  /** The conditions that only the operator can end, by their subjects. */
+  readonly #warnings = new Map<string, string | null>();
+
   constructor(options: TenureOptions) {
     this.options = options;
   }
 
-  /** The oldest error that has lasted; null if there is none. */
+  /** The errors that have lasted, oldest first, and then the warnings; null if there are none. */
   get trouble(): string | null {
-    return [...this.#troubles.values()].find(({ text }) => text !== null)?.text ?? null;
+    const texts = [...[...this.#troubles.values()].map(({ text }) => text), ...this.#warnings.values()];
+    return texts.filter((text) => text !== null).join('; ') || null;
+  }
+
+  /** Makes `text` a part of the trouble until it is replaced by null. */
+  warn(subject: string, text: string | null): void {
+    if (text !== null && text !== this.#warnings.get(subject)) this.options.onNotice(text);
+    this.#warnings.set(subject, text);
   }
 
   /** Resolves after `delayMs`, or when the tenure ends. */
@@ -60,10 +72,21 @@ export class Tenure {
     return this.retryWhile(what, step, () => true) as Promise<T>;
   }
 
+  /** Like `retry`, with pauses that grow to minutes. */
+  retrySlowly<T>(what: string, step: () => Promise<T>): Promise<T> {
+    return this.retryWhile(what, step, () => true, true) as Promise<T>;
+  }
+
   /** Like `retry`, but resolves to null once `isWanted` is false. */
-  async retryWhile<T>(what: string, step: () => Promise<T>, isWanted: () => boolean): Promise<T | null> {
+  async retryWhile<T>(
+    what: string,
+    step: () => Promise<T>,
+    isWanted: () => boolean,
+    isSlow = false,
+  ): Promise<T | null> {
+    const lastMs = isSlow ? SLOW_RETRY_MS.last : RETRY_MS.last;
     try {
-      for (let pauseMs: number = RETRY_MS.first; !this.hasEnded; pauseMs = Math.min(2 * pauseMs, RETRY_MS.last)) {
+      for (let pauseMs: number = RETRY_MS.first; !this.hasEnded; pauseMs = Math.min(2 * pauseMs, lastMs)) {
         if (!isWanted()) return null;
         try {
           const result = await step();
@@ -72,6 +95,7 @@ export class Tenure {
         } catch (error) {
           if (error === ENDED || DEFECTS.some((kind) => isError(error, kind))) throw error;
           this.#onFailed(what, error);
+          if (isSlow && toKvorumError(error).spec.retry === 'never') pauseMs = Math.max(pauseMs, SLOW_RETRY_MS.refused);
         }
         await this.sleep(pauseMs);
       }

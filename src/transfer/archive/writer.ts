@@ -1,4 +1,5 @@
 import { assert } from '../../base/assert.js';
+import { toKvorumError } from '../../base/errors/error.js';
 import { writeBlob, type Blob } from './blobs.js';
 import {
   blobOf,
@@ -42,6 +43,13 @@ export interface WriterOptions {
 
 /** How often the writer checks whether a segment is due. */
 const CHECK_MS = 50;
+/** A target that fails for this long may be full, although it calls its error a passing one. */
+const REFUSING_MS = 60_000;
+/**
+ * A full segment also follows once the log has grown by this much, and by this much for each record that it repeats. A target
+ * that has run full can be freed only up to its last full segment.
+ */
+const FULL_AFTER_BYTES = { least: 1024 * 1024, perRecord: 16 * 1024 } as const;
 
 /**
  * Collects changed records and entries, and stores them as segments, one at a time and in order.
@@ -68,14 +76,18 @@ export class ArchiveWriter {
   /** The last full segment of this tenure, and the bytes since; null if the next one must be full. */
   #full: { readonly sequence: number; bytes: number } | null = null;
   #previousFull = 0;
+  /** The full segment at which readers begin. */
+  #storedFull: number;
+  #isRefused = false;
   /** The blobs that are being written, or whose records are not stored yet. */
   readonly #newBlobs = new Set<string>();
 
-  constructor(options: WriterOptions, { contents, lastSequence }: OpenedArchive, summary: Summary) {
+  constructor(options: WriterOptions, { contents, fullSequence, lastSequence }: OpenedArchive, summary: Summary) {
     this.#options = options;
     this.#summary = summary;
     this.#records = new Map(contents?.records);
     this.#stored = contents;
+    this.#storedFull = fullSequence;
     this.#restorableToMs = contents && (restorableSpans(contents).at(-1)?.[1] ?? null);
     this.#sequence = lastSequence + 1;
   }
@@ -180,7 +192,7 @@ export class ArchiveWriter {
 
   /** Writes segments until the tenure ends. */
   async run(): Promise<void> {
-    const { isClaimed, target, tenure, tuning } = this.#options;
+    const { isClaimed, tenure, tuning } = this.#options;
     const { clock } = tenure.options;
     for (let lastMs = clock.monotonicMs(); !tenure.hasEnded;) {
       const isBusy = this.#isUrgent || (this.#restorableToMs ?? 0) < this.#changedMs;
@@ -190,9 +202,23 @@ export class ArchiveWriter {
       const mayWrite = isClaimed() || this.#blocks.length > 0;
       if (mayWrite && (isDue || this.#blockBytes >= tuning.objectBytes)) {
         lastMs = clock.monotonicMs();
-        await this.#writeSegment((name, object) => tenure.retry('writing the log', () => target.put(name, object)));
+        await this.#writeSegment((name, object) => this.#putUntilStored(name, object));
       } else await tenure.sleep(Math.min(CHECK_MS, tuning.busyMs));
     }
+  }
+
+  async #putUntilStored(name: string, object: Uint8Array): Promise<void> {
+    const { target, tenure } = this.#options;
+    const { clock } = tenure.options;
+    const sinceMs = clock.monotonicMs();
+    await tenure.retry('writing the log', () =>
+      target.put(name, object).catch((error: unknown) => {
+        this.#isRefused =
+          toKvorumError(error).code !== 'external_unavailable' || clock.monotonicMs() - sinceMs > REFUSING_MS;
+        throw error;
+      }),
+    );
+    this.#isRefused = false;
   }
 
   /** Makes one attempt to store the remaining changes, after `run` has resolved. */
@@ -204,7 +230,9 @@ export class ArchiveWriter {
     const { tuning, writer } = this.#options;
     const sequence = this.#sequence++;
     const last = this.#full;
-    const isFull = last === null || sequence - last.sequence >= tuning.fullEvery || last.bytes >= tuning.backlogBytes;
+    const { least, perRecord } = FULL_AFTER_BYTES;
+    const bytesMax = Math.min(tuning.backlogBytes, least + perRecord * this.#records.size);
+    const isFull = last === null || sequence - last.sequence >= tuning.fullEvery || last.bytes >= bytesMax;
     const before = this.#stored?.segments ?? [];
     // The previous full segment stays, for a reader that finds this one damaged.
     const first = isFull ? Math.min(firstNeeded(recordsOf(this, 'chain')), this.#previousFull) : 0;
@@ -230,6 +258,7 @@ export class ArchiveWriter {
     if (isFull) [this.#full, this.#previousFull] = [{ sequence, bytes: 0 }, sequence];
     else last.bytes += object.length;
     await put(name, object);
+    if (isFull) this.#storedFull = sequence;
     this.#stored = contents;
     this.#restorableToMs = restorableSpans(contents).at(-1)?.[1] ?? null;
   }
@@ -268,9 +297,23 @@ export class ArchiveWriter {
     this.#isUrgent = true;
   }
 
-  /** The names of the blobs that a stored or coming segment refers to. */
-  get neededBlobs(): ReadonlySet<string> {
-    const records = [...(this.#stored?.records.values() ?? []), ...this.#records.values()];
-    return new Set([...records.flatMap((record) => blobOf(record)?.name ?? []), ...this.#newBlobs]);
+  /**
+   * The first segment and the blobs that must stay: those that a stored or coming segment refers to. While the target refuses
+   * the log, it may be full. What only expired records refer to must then go first, since their removal cannot be stored.
+   */
+  get needed(): { readonly first: number; readonly blobs: ReadonlySet<string> } {
+    const stored = this.#isRefused ? null : this.#stored;
+    const records = [...(stored?.records.values() ?? []), ...this.#records.values()];
+    return {
+      first: stored?.segments[0]?.first ?? Math.min(firstNeeded(recordsOf(this, 'chain')), this.#storedFull),
+      blobs: new Set([...records.flatMap((record) => blobOf(record)?.name ?? []), ...this.#newBlobs]),
+    };
+  }
+
+  /** Notes that the segments before `first` are being deleted. If the stored contents list any, a full segment without them follows. */
+  forgetBefore(first: number): void {
+    if (first <= (this.#stored?.segments[0]?.first ?? 0)) return;
+    this.#previousFull = Math.max(this.#previousFull, first);
+    this.#hastenFullSegment();
   }
 }

@@ -6,14 +6,16 @@ import { dirname, join } from 'node:path';
 import t, { type Test } from 'tap';
 import { archivesOf, forgetArchive } from '../../../../src/api/archive-records.js';
 import { localSource } from '../../../../src/api/archive-source.js';
+import { archiveWarnings } from '../../../../src/api/archive-status.js';
 import { submitted } from '../../../../src/api/resp/keyspace-promises.js';
-import { Archiver } from '../../../../src/transfer/archive/archiver.js';
+import { Archiver, type ArchiverOptions } from '../../../../src/transfer/archive/archiver.js';
 import type { Overview } from '../../../../src/transfer/archive/cluster/overview.js';
 import { recordsOf, type Contents } from '../../../../src/transfer/archive/contents.js';
 import { deletionsOf, planAt, restorableSpans } from '../../../../src/transfer/archive/coverage.js';
 import { backupAt } from '../../../../src/transfer/archive/replay.js';
 import { openArchive, readSegment } from '../../../../src/transfer/archive/segments.js';
 import { DOUBTFUL_BREAKS, type ArchiveSource } from '../../../../src/transfer/archive/source.js';
+import { neededObjects } from '../../../../src/transfer/archive/survey.js';
 import type { ArchiveTarget } from '../../../../src/transfer/archive/target.js';
 import { KvorumError } from '../../../../src/base/errors/error.js';
 import { commandOf } from '../../../../src/api/resp/across/move-side.js';
@@ -39,9 +41,20 @@ class Archived {
   readonly objects = new Map<string, Uint8Array>();
   readonly #target: ArchiveTarget = {
     ...frozenTarget(this.objects),
-    put: (name, content) => Promise.resolve(void this.objects.set(name, content)),
+    put: (name, content) =>
+      this.bytes + content.length > this.quota
+        ? Promise.reject(new KvorumError('external_refused', 'QuotaExceeded'))
+        : Promise.resolve(void this.objects.set(name, content)),
+    delete: (names) =>
+      this.refusedDeletions === null
+        ? Promise.resolve(names.forEach((name) => this.objects.delete(name)))
+        : Promise.reject(new KvorumError('external_refused', `AccessDenied ${++this.refusedDeletions}`)),
   };
+  quota = Infinity;
+  /** The count of refused deletions; null if deletions are allowed. */
+  refusedDeletions: number | null = null;
   #writers = 0;
+  catalogAheadMs = 0;
   /** The partition whose snapshots fail. */
   failing = '';
   /** Makes the cluster answer as if nothing had been archived, like a restarted one without a system group. */
@@ -58,6 +71,16 @@ class Archived {
     void archived.run();
     await archived.caughtUp();
     return archived;
+  }
+
+  get bytes(): number {
+    return [...this.objects.values()].reduce((sum, { length }) => sum + length, 0);
+  }
+
+  get warnings(): string {
+    return archiveWarnings(this.router)
+      .map(({ detail, name }) => `${name}: ${detail}`)
+      .join('\n');
   }
 
   get router() {
@@ -86,11 +109,14 @@ class Archived {
     throw failure;
   }
 
-  run(keepMs?: number): Promise<void> {
+  run(keepMs?: number, more: Partial<ArchiverOptions> = {}): Promise<void> {
     const archiver = new Archiver({
       ...this.cluster.time,
       source: {
-        catalog: () => this.#ask((source) => source.catalog()),
+        catalog: async () => {
+          const catalog = await this.#ask((source) => source.catalog());
+          return { ...catalog, completeMs: catalog.completeMs && catalog.completeMs + this.catalogAheadMs };
+        },
         libraries: () => this.#ask((source) => source.libraries()),
         report: async (report) => {
           const verdict = await this.#ask((source) => source.report(report));
@@ -111,6 +137,7 @@ class Archived {
       newWriter: () => `w${++this.#writers}`,
       onNotice: (text) => this.notices.push(text),
       tuning: { busyMs: 300, idleMs: 300, auditMs: 2000 },
+      ...more,
     });
     const running = archiver.run();
     this.stop = () => (archiver.stop(), running.catch(() => undefined));
@@ -424,7 +451,7 @@ t.test('the archive remembers its retention for a run and a standby that are giv
   };
   const restart = async (keepMs?: number): Promise<string | undefined> => {
     await archived.stop();
-    void archived.run(keepMs);
+    void archived.run(keepMs, { shortenFromMs: 30 * DAY_MS });
     return await lastNotice();
   };
   t.equal(await lastNotice(), 'keeping 7d');
@@ -438,7 +465,7 @@ t.test('the archive remembers its retention for a run and a standby that are giv
     [undefined, 'keeping 30d'],
   ] as const) {
     const count = archived.notices.length;
-    void archived.run(keepMs);
+    void archived.run(keepMs, { shortenFromMs: 30 * DAY_MS });
     await archived.cluster.until('the standby', () => archived.notices.length > count);
     t.equal(await lastNotice(), `This one would go on ${said}`);
     if (keepMs !== undefined) await archived.stop();
@@ -451,6 +478,62 @@ t.test('the archive remembers its retention for a run and a standby that are giv
   t.equal(await restart(), 'keeping 4s');
   const pastMs = await archived.between();
   await archived.cluster.until('the expiry', async () => (await archived.contents())!.summary.fromMs > pastMs);
+});
+
+t.test('a shorter retention is applied only if the present one is named', async (t) => {
+  const archived = await Archived.start(t, { replicas: 1 });
+  for (const shortenFromMs of [undefined, DAY_MS]) {
+    await archived.stop();
+    void archived.run(360_000, { shortenFromMs });
+    await archived.cluster.sleep(3000);
+    t.equal((await archived.caughtUp()).summary.keepMs, 7 * DAY_MS);
+    t.matchStrict(archived.warnings, /^archive_failing: .*keeping 6 minutes deletes history.*--shorten-from 7d$/);
+  }
+});
+
+t.test('a target without any room is freed by a shorter retention', async (t) => {
+  const archived = await Archived.start(t, { replicas: 1 });
+  await archived.stop();
+  void archived.run(undefined, { tuning: { busyMs: 300, idleMs: 300, chainMs: 2000 } });
+  for (let count = 0; count < 3; count++) await archived.put('default', randomBytes(500_000));
+  await submitted(archived.router.keyspace('default')!, commandOf([['flushdb']]));
+  await archived.cluster.sleep(8000);
+  archived.quota = archived.bytes;
+  await archived.put('default');
+  await archived.cluster.until('the warning', () => /archive_failing.*QuotaExceeded/.test(archived.warnings));
+  await archived.stop();
+  void archived.run(2000, { shortenFromMs: 7 * DAY_MS });
+  t.strictSame(await archived.keysAt(await archived.caughtUp(), Infinity), new Set(['key-3-']));
+  await archived.cluster.sleep(3000);
+  const names = [...neededObjects(await archived.caughtUp())];
+  t.strictSame([names.filter((name) => !archived.objects.has(name)), archived.warnings], [[], '']);
+});
+
+t.test('refused deletions are a warning, and are repeated with long pauses', async (t) => {
+  const archived = await Archived.start(t, { replicas: 1 });
+  await archived.stop();
+  archived.refusedDeletions = 0;
+  void archived.run(4000, { shortenFromMs: 7 * DAY_MS });
+  await archived.cluster.until('a deletion', () => archived.refusedDeletions === 1);
+  await archived.cluster.sleep(20_000);
+  t.matchStrict(archived.warnings, /^archive_failing: .*deleting old objects fails: .*AccessDenied 2$/);
+  archived.refusedDeletions = null;
+  await archived.cluster.sleep(30_000);
+  t.equal(archived.warnings, '');
+});
+
+t.test('a clock that jumps ahead expires nothing, and its correction is a warning', async (t) => {
+  const archived = await Archived.start(t, { replicas: 1 });
+  const { catalogMs } = (await archived.caughtUp()).summary;
+  archived.catalogAheadMs = 365 * DAY_MS;
+  await archived.cluster.sleep(1000);
+  const { unseen = [] } = (await archived.contents())!.summary;
+  t.strictSame(
+    unseen.map(([fromMs, toMs]) => [fromMs >= catalogMs, Math.round((toMs - fromMs) / DAY_MS)]),
+    [[true, 365]],
+  );
+  archived.catalogAheadMs = 0;
+  await archived.cluster.until('the warning', () => archived.warnings.includes("the cluster's clock has not reached"));
 });
 
 t.test('verify names each lost object, and lists the times that are left', async (t) => {

@@ -1,5 +1,5 @@
 import t from 'tap';
-import type { ArchiveRecord, Contents } from '../../../../src/transfer/archive/contents.js';
+import type { ArchiveRecord, Contents, Span } from '../../../../src/transfer/archive/contents.js';
 import { expiryOf } from '../../../../src/transfer/archive/retention.js';
 
 t.test('a window that begins in the gap of one keyspace keeps the copy of another', (t) => {
@@ -24,6 +24,13 @@ t.test('a window that begins in the gap of one keyspace keeps the copy of anothe
   t.strictSame(
     expiryOf(contents, 500, 1000)?.expired.map(({ id }) => id),
     ['at 100'],
+  );
+  const startOf = (...unseen: Span[]): number | undefined =>
+    expiryOf({ ...contents, summary: { ...contents.summary, unseen } }, 100, 1000)?.fromMs;
+  t.strictSame(
+    [startOf(), startOf([200, 900]), startOf([850, 950]), startOf([700, 820], [850, 950]), startOf([150, 990])],
+    [900, 900, 800, 680, undefined],
+    'the window does not count unseen time',
   );
   t.end();
 });

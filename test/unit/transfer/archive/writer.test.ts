@@ -28,7 +28,11 @@ function newWriter(t: Test): { readonly target: DirectoryTarget; readonly writer
   const options = { target, tenure: newTenure(), writer: 'w', isClaimed: () => true, tuning: DEFAULT_TUNING };
   const summary = { cluster: 'c', historyId: null, reports: 0, fromMs: 1, catalogMs: 0 };
   const contents = { summary, records: new Map(), segments: [{ writer: 'v', first: 1, last: 2 }] };
-  const writer = new ArchiveWriter(options, { contents, damage: [], lastSequence: 2, strays: [] }, summary);
+  const writer = new ArchiveWriter(
+    options,
+    { contents, damage: [], lastSequence: 2, fullSequence: 1, strays: [] },
+    summary,
+  );
   writer.putLater(CHAIN);
   return { target, writer };
 }

@@ -121,12 +121,15 @@ export class RestoreChecks {
    * Prefers the ends of spans and of chains, and the times beside writes. Most restores are of one keyspace, since amid
    * faults some other one often has a gap. Returns null if the drawn keyspace has no restorable time.
    */
-  #drawMoment({ contents }: Version, versions: readonly Version[]): Moment | null {
-    const { histories, prng } = this.#options;
+  #drawMoment({ contents, wasFreed }: Version, versions: readonly Version[]): Moment | null {
+    const { histories, keepMs, prng } = this.#options;
     const all = recordsOf(contents, 'chain');
     const names = all.length === 0 || chance(prng, 0.3) ? [] : [pick(prng, all).place.keyspace];
     const chains = all.filter(({ place }) => names.every((name) => name === place.keyspace));
-    const spans = restorableSpans(contents, names);
+    // A full bucket is freed before its contents can say so. The window must then be whole, and nothing before it.
+    const windowMs = wasFreed ? (restorableSpans(contents).at(-1)?.[1] ?? 0) - keepMs : 0;
+    const summary = { ...contents.summary, fromMs: Math.max(contents.summary.fromMs, windowMs) };
+    const spans = restorableSpans({ ...contents, summary }, names);
     if (spans.length === 0) return null;
     const edges = (): number[] => chains.flatMap(({ cursor }) => histories.edgesOf(cursor.group));
     const ends = (): number[] => chains.flatMap(({ fromMs, toMs }) => [fromMs, toMs, toMs + 1]);
@@ -144,7 +147,11 @@ export class RestoreChecks {
     return this.#versions.find(isComplete)?.storedMs ?? Infinity;
   }
 
-  async #restore({ contents, objects }: Omit<Version, 'storedMs'>, moment: Moment, asBackup: boolean): Promise<void> {
+  async #restore(
+    { contents, objects }: Pick<Version, 'contents' | 'objects'>,
+    moment: Moment,
+    asBackup: boolean,
+  ): Promise<void> {
     const { healedMs, histories, statistics } = this.#options;
     const { atMs, names, passedMs } = moment;
     const { choices, lacking } = planAt(contents, atMs, names);

@@ -12,6 +12,7 @@ import { Bucket, type BucketUser } from './target.js';
 const FAULT_MEAN_MS = 3500;
 /** The longest of these outlasts a claim, and goes on after the other faults have ended. */
 const CUT_OFF_MS = [300, 1500, 14_000];
+const FULL_AFTER_MS_MAX = 8000;
 const HOUR_MS = 3_600_000;
 
 /** Values so small that a run of some seconds has renewals, full segments, blobs of several parts and a backlog. */
@@ -68,6 +69,9 @@ export class Archivers {
   start(): void {
     for (let count = 0; count < this.#plan.archivers; count++) this.#launch();
     this.#planFault();
+    // Only some buckets run full, since one may then store nothing while the faults last.
+    if (this.#plan.seed % 4 === 1)
+      this.#cluster.after(this.#faults.between(1000, FULL_AFTER_MS_MAX), () => this.bucket.fillUp());
   }
 
   #planFault(): void {

@@ -9,6 +9,8 @@ export function createArchiveStatistics() {
     requestsStalled: 0,
     writesTorn: 0,
     objectsDeleted: 0,
+    /** The writes that a full bucket has refused. */
+    writesOverQuota: 0,
     /** The chains that a newer one has renewed, and those that a split or a drop has ended. */
     chainsRenewed: 0,
     chainsReplaced: 0,

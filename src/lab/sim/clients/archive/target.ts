@@ -13,6 +13,8 @@ export type Objects = ReadonlyMap<string, Uint8Array>;
 export interface BucketVersion {
   readonly objects: Objects;
   readonly storedMs: number;
+  /** True once objects were deleted after the bucket had run full. The contents may then list expired times that are gone. */
+  readonly wasFreed: boolean;
 }
 
 const ADDRESS = 's3://simulated/archive';
@@ -65,10 +67,18 @@ export class Bucket {
   /** The content with which each name was first written. */
   readonly #contents = new Map<string, Uint8Array>();
   #outageUntilMs = 0;
+  #isFull = false;
+  #hasRefused = false;
+  #wasFreed = false;
 
   constructor(cluster: Cluster, prng: Prng) {
     this.#cluster = cluster;
     this.#prng = prng;
+  }
+
+  /** Refuses writes until an object is deleted, or the faults end. */
+  fillUp(): void {
+    this.#isFull = true;
   }
 
   targetOf(user: BucketUser): ArchiveTarget {
@@ -88,6 +98,11 @@ export class Bucket {
   }
 
   #put(user: BucketUser, name: string, content: Uint8Array): void {
+    if (this.#isFull && this.#cluster.isAmidFaults) {
+      this.#hasRefused = true;
+      this.#cluster.statistics.archive.writesOverQuota++;
+      throw new KvorumError('external_refused', `${ADDRESS} is full`);
+    }
     if (Buffer.compare(this.#contents.get(name) ?? content, content) !== 0)
       this.#cluster.fail(new Violation('archive-written-once', `${name} is written with a second content`));
     this.#contents.set(name, content);
@@ -103,12 +118,13 @@ export class Bucket {
     const isTorn = this.#happens('tear');
     for (const name of names.filter(() => !isTorn || chance(this.#prng, 0.5)))
       this.#cluster.statistics.archive.objectsDeleted += Number(this.objects.delete(name));
+    [this.#isFull, this.#wasFreed] = [false, this.#hasRefused];
     this.#keepVersion();
     if (isTorn) throw failure('broke off a deletion');
   }
 
   #keepVersion(): void {
-    this.versions.push({ objects: new Map(this.objects), storedMs: this.#cluster.nowMs });
+    this.versions.push({ objects: new Map(this.objects), storedMs: this.#cluster.nowMs, wasFreed: this.#wasFreed });
   }
 
   #happens(fault: keyof typeof FAULTS): boolean {
