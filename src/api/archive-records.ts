@@ -1,11 +1,12 @@
 /**
- * The archives that the cluster knows of, as one JSON document per key `archive/<hash of the target>` in the system group.
+ * The archives that the cluster knows of, as one JSON document per key `archive/<hash>` in the system group.
  * Without a system group, each replica keeps the records that were reported to it in memory.
  */
 import { Buffer } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import { CLAIM_MS, DELETION_RECORD, type Report, type Verdict } from '../transfer/archive/source.js';
 import { KvorumError } from '../base/errors/error.js';
+import { ARCHIVE_IDS_LEVEL } from '../kv/feature-level.js';
 import type { KvReader, Operation } from '../kv/types.js';
 import { ARCHIVE_PREFIX } from '../replica/control/metadata/archive-notes.js';
 import { itemsUnder, parse } from '../replica/control/metadata/records.js';
@@ -19,7 +20,10 @@ import { readOf, submitted } from './resp/keyspace-promises.js';
 export const ARCHIVES_MAX = 16;
 const TROUBLE_CHARACTERS_MAX = 500;
 
-export interface ArchiveRecord extends Pick<Report, 'reports' | 'restorableToMs' | 'target' | 'trouble'> {
+export interface ArchiveRecord extends Pick<
+  Report,
+  'archiveId' | 'reports' | 'restorableToMs' | 'server' | 'target' | 'trouble'
+> {
   /** The archiver that has the claim; null after it has stopped. */
   readonly writer: string | null;
   /** The cluster's history id when the archive was begun. A recovery gives the cluster another one. */
@@ -31,12 +35,30 @@ export interface ArchiveRecord extends Pick<Report, 'reports' | 'restorableToMs'
 
 const IN_MEMORY = new WeakMap<Router, Map<string, ArchiveRecord>>();
 
-function keyOf(target: string): string {
-  return ARCHIVE_PREFIX + createHash('sha256').update(target).digest('hex').slice(0, 32);
+function keyOf(name: string): string {
+  return ARCHIVE_PREFIX + createHash('sha256').update(name).digest('hex').slice(0, 32);
 }
 
-function recordsIn(reader: KvReader): ArchiveRecord[] {
-  return Array.from(itemsUnder(reader, ARCHIVE_PREFIX), ([, item]) => parse(item) as ArchiveRecord);
+/** The records by their keys. */
+type Records = ReadonlyMap<string, ArchiveRecord>;
+
+function recordsIn(reader: KvReader): Records {
+  return new Map(Array.from(itemsUnder(reader, ARCHIVE_PREFIX), ([key, item]) => [key, parse(item) as ArchiveRecord]));
+}
+
+/** The key of the report's record, which is a free one for a new archive. An archiver of 0.9 states neither an id nor a server. */
+function keyFor(all: Records, { archiveId, server, target, writer }: Report): string {
+  const agree = (one?: string, other?: string): boolean => one === other || one === undefined || other === undefined;
+  const here = [...all].filter(([, record]) => record.target === target && agree(record.server, server));
+  const [known] =
+    [...all].find(([, record]) => archiveId !== undefined && record.archiveId === archiveId) ??
+    here.find(([, record]) => record.writer === writer) ??
+    here.find(([, record]) => agree(record.archiveId, archiveId)) ??
+    [];
+  if (known !== undefined) return known;
+  let key = keyOf(archiveId ?? target);
+  while (all.has(key)) key = keyOf(key);
+  return key;
 }
 
 /** The archives as far as this replica has applied them. */
@@ -44,7 +66,7 @@ export function archivesOf(router: Router): readonly ArchiveRecord[] {
   if (router.system === undefined) return [...(IN_MEMORY.get(router)?.values() ?? [])];
   const { reader = null } = router.system.group;
   try {
-    return reader === null ? [] : recordsIn(reader);
+    return reader === null ? [] : [...recordsIn(reader).values()];
   } catch (error) {
     if (isDamage(error)) return []; // Status and warnings must go on while the system group is repaired.
     throw error;
@@ -52,11 +74,11 @@ export function archivesOf(router: Router): readonly ArchiveRecord[] {
 }
 
 /** The record after `report`; null if another archiver has the claim. */
-function recordAfter(all: readonly ArchiveRecord[], report: Report, router: Router): ArchiveRecord | null {
+function recordAfter(all: Records, key: string, report: Report, router: Router): ArchiveRecord | null {
   const nowMs = Math.floor(router.nowMs());
   const { target, writer } = report;
-  const stored = all.find((record) => record.target === target);
-  if (stored === undefined && all.length >= ARCHIVES_MAX) {
+  const stored = all.get(key);
+  if (stored === undefined && all.size >= ARCHIVES_MAX) {
     const detail = `The cluster has ${ARCHIVES_MAX} archives already: remove one with kvorum archive forget <target>`;
     throw new KvorumError('bad_request', detail);
   }
@@ -67,6 +89,8 @@ function recordAfter(all: readonly ArchiveRecord[], report: Report, router: Rout
   const writtenId = stored?.restorableToMs === null ? null : stored?.historyId;
   return {
     target,
+    server: report.server ?? stored?.server,
+    archiveId: report.archiveId ?? stored?.archiveId,
     writer: report.isLast ? null : writer,
     reports: Math.max(stored?.reports ?? 0, report.reports) + 1,
     restorableToMs: report.restorableToMs ?? stored?.restorableToMs ?? null,
@@ -81,11 +105,17 @@ function granted({ reports, restorableToMs }: ArchiveRecord): Verdict {
   return { kind: 'granted', reports, ...(restorableToMs !== null && { written: true }) };
 }
 
+function standby({ restorableToMs: storedMs = null }: Partial<ArchiveRecord> = {}): Verdict {
+  return { kind: 'standby', ...(storedMs !== null && { storedMs }) };
+}
+
 /** Never `foreign`: the archiver may have reported to other replicas meanwhile. */
 function reportInMemory(router: Router, report: Report): Verdict {
-  const record = recordAfter(archivesOf(router), report, router);
-  if (record === null) return { kind: 'standby' };
-  IN_MEMORY.set(router, (IN_MEMORY.get(router) ?? new Map<string, ArchiveRecord>()).set(report.target, record));
+  const all = IN_MEMORY.get(router) ?? new Map<string, ArchiveRecord>();
+  const key = keyFor(all, report);
+  const record = recordAfter(all, key, report, router);
+  if (record === null) return standby(all.get(key));
+  IN_MEMORY.set(router, all.set(key, record));
   return granted(record);
 }
 
@@ -94,19 +124,20 @@ async function isApplied(system: Keyspace, operation: Operation): Promise<boolea
   return operations[0]?.status !== 'unmet';
 }
 
-export async function reportArchive(router: Router, report: Report): Promise<Verdict> {
+export async function reportArchive(router: Router, given: Report): Promise<Verdict> {
+  const hasIds = (router.featureLevel?.current ?? Infinity) >= ARCHIVE_IDS_LEVEL;
+  const report = hasIds ? given : { ...given, archiveId: undefined, server: undefined };
   const system = router.system?.group;
   if (system === undefined) return reportInMemory(router, report);
-  const key = keyOf(report.target);
   for (let attempt = 0; attempt < 3; attempt++) {
-    const { all, revision } = await readOf(system, 'linearizable', {}, (reader) => ({
-      all: recordsIn(reader),
-      revision: reader.get(key)?.modRevision,
-    }));
-    if (all.some(({ reports, target }) => target === report.target && reports < report.reports))
-      return { kind: 'foreign' };
-    const record = recordAfter(all, report, router);
-    if (record === null) return { kind: 'standby' };
+    const { all, key, revision } = await readOf(system, 'linearizable', {}, (reader) => {
+      const records = recordsIn(reader);
+      const chosen = keyFor(records, report);
+      return { all: records, key: chosen, revision: reader.get(chosen)?.modRevision };
+    });
+    if ((all.get(key)?.reports ?? Infinity) < report.reports) return { kind: 'foreign' };
+    const record = recordAfter(all, key, report, router);
+    if (record === null) return standby(all.get(key));
     const condition =
       revision === undefined ? ({ kind: 'absent' } as const) : ({ kind: 'revision', revision } as const);
     if (await isApplied(system, { op: 'put', key, value: Buffer.from(JSON.stringify(record)), condition }))
@@ -115,11 +146,16 @@ export async function reportArchive(router: Router, report: Report): Promise<Ver
   throw new KvorumError('busy', 'Several archivers report on this archive at once');
 }
 
-/** Removes the record of an archive, and resolves to whether there was one. An archiver that still runs writes it again. */
+/** Removes the records with an address, and resolves to whether there was one. An archiver that still runs writes its record again. */
 export async function forgetArchive(router: Router, target: string): Promise<boolean> {
-  if (router.system === undefined) return IN_MEMORY.get(router)?.delete(target) === true;
-  const { operations } = await submitted(router.system.group, { operations: [{ op: 'delete', key: keyOf(target) }] });
-  return operations[0]?.status === 'deleted';
+  const system = router.system?.group;
+  const all = system === undefined ? IN_MEMORY.get(router) : await readOf(system, 'linearizable', {}, recordsIn);
+  const keys = [...(all ?? [])].flatMap(([key, record]) => (record.target === target ? key : []));
+  for (const key of keys) {
+    if (system === undefined) IN_MEMORY.get(router)?.delete(key);
+    else await submitted(system, { operations: [{ op: 'delete', key }] });
+  }
+  return keys.length > 0;
 }
 
 /** Marks the start of a range deletion in the log of each partition, if an archive reads them. It never fails the deletion. */

@@ -18,12 +18,20 @@ export interface ArchiveView {
   readonly trouble: string | null;
 }
 
-function viewOf(record: ArchiveRecord, nowMs: number): ArchiveView {
-  const { reportedMs, restorableToMs, sinceMs, target, trouble, writer } = record;
+/** The archive's address, with its server or its id if another archive has the same one. */
+function nameOf(record: ArchiveRecord, all: readonly ArchiveRecord[]): string {
+  const { archiveId, server, target } = record;
+  const namesakes = all.filter((other) => other !== record && other.target === target);
+  if (namesakes.length === 0) return target;
+  return `${target} (${(namesakes.some((other) => other.server === server) ? archiveId : server) ?? 'no id'})`;
+}
+
+function viewOf(record: ArchiveRecord, all: readonly ArchiveRecord[], nowMs: number): ArchiveView {
+  const { reportedMs, restorableToMs, sinceMs, trouble, writer } = record;
   // After a clock has stepped back, the times of a dead archiver lie in the future.
   const silentMs = Math.abs(nowMs - reportedMs);
   return {
-    target,
+    target: nameOf(record, all),
     restorable_to_ms: restorableToMs,
     lag_ms: Math.floor(Math.max(silentMs, nowMs - (restorableToMs ?? sinceMs))),
     is_running: writer !== null && silentMs < SILENT_MS,
@@ -32,12 +40,13 @@ function viewOf(record: ArchiveRecord, nowMs: number): ArchiveView {
 }
 
 export function archiveViews(router: Router): readonly ArchiveView[] {
-  return archivesOf(router).map((record) => viewOf(record, router.nowMs()));
+  return archivesOf(router).map((record, _, all) => viewOf(record, all, router.nowMs()));
 }
 
 /** The text names no age, so that all replicas give the same one. */
 function detailOf(
   { is_running: isRunning, restorable_to_ms: toMs, target, trouble }: ArchiveView,
+  address: string,
   isRecovered: boolean,
 ): string {
   const state =
@@ -45,7 +54,7 @@ function detailOf(
       ? 'has reported no restorable time yet'
       : `restores the cluster only up to ${new Date(toMs).toISOString()}`;
   // Only a plain address is safe to paste into a shell.
-  const word = /^[\w/:.@-]+$/.test(target) ? target : '<target>';
+  const word = /^[\w/:.@-]+$/.test(address) ? address : '<target>';
   if (isRecovered)
     return visible(
       `${target} ${state}. It is from before a recovery, and cannot be continued: start \`kvorum archive run\` with a new directory or prefix, and run \`kvorum archive forget ${word}\`, which deletes no object`,
@@ -60,10 +69,10 @@ function detailOf(
 
 export function archiveWarnings(router: Router): readonly Warning[] {
   const { historyId } = router;
-  return archivesOf(router).flatMap((record): Warning | readonly Warning[] => {
-    const view = viewOf(record, router.nowMs());
+  return archivesOf(router).flatMap((record, _, all): Warning | readonly Warning[] => {
+    const view = viewOf(record, all, router.nowMs());
     const isRecovered = historyId !== null && (record.historyId ?? historyId) !== historyId;
-    if (view.lag_ms > BEHIND_MS) return { name: 'archive_behind', detail: detailOf(view, isRecovered) };
+    if (view.lag_ms > BEHIND_MS) return { name: 'archive_behind', detail: detailOf(view, record.target, isRecovered) };
     const detail = visible(`The archiver of ${view.target} reports: ${view.trouble}`);
     return view.is_running && view.trouble !== null ? { name: 'archive_failing', detail } : [];
   });

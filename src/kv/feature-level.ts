@@ -73,6 +73,9 @@ export const QUEUED_CALLS_LEVEL = 8;
 /** The feature level from which a merging keyspace has assignments with a comparison (ZADD GT and LT). */
 export const COMPARISONS_LEVEL = 9;
 
+/** The feature level from which the record of an archive has its id and its server. Earlier releases know only its address. */
+export const ARCHIVE_IDS_LEVEL = 9;
+
 /** The highest feature level that changed a format. Commands may add levels (state-machine/supported-level.ts). */
 export const FORMAT_LEVEL = 9;
 

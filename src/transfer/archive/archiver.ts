@@ -3,6 +3,7 @@ import { isKvorumError, KvorumError } from '../../base/errors/error.js';
 import { keepAuditing } from './audit.js';
 import { CatalogFollower, checkCluster, completeCatalog } from './catalog.js';
 import { Chains, type ChainTuning } from './chains.js';
+import { restorableSpans } from './coverage.js';
 import { keepExpiring, keepSweeping } from './expiry.js';
 import { retentionOf, type WantedRetention } from './retention.js';
 import { isDamage, openArchive, type OpenedArchive } from './segments.js';
@@ -36,6 +37,9 @@ export const DEFAULT_TUNING: Tuning = {
   catalogPollMs: 250,
   reportMs: CLAIM_MS / 4,
 };
+
+/** A standby reads its target again after this many audits, or at once if the target is empty. */
+const AUDITS_PER_STANDBY_READ = 10;
 
 export interface ArchiverOptions extends TenureOptions, WantedRetention {
   readonly source: ArchiveSource;
@@ -92,7 +96,7 @@ export class Archiver {
 
   /** Waits as a standby until the cluster grants the claim. Resolves to null if the claim is lost or given up at once. */
   async #claim(tenure: Tenure): Promise<Claim | null> {
-    const { newWriter, onNotice, source, target } = this.#options;
+    const { clock, newWriter, onNotice, source, target } = this.#options;
     const writer = newWriter();
     const open = async (): Promise<Pick<Claim, 'catalog' | 'opened'>> => {
       const opened = await tenure.retry(`reading ${target.address}`, () =>
@@ -112,14 +116,18 @@ export class Archiver {
     };
     const ask = ({ contents }: OpenedArchive): Promise<Verdict> =>
       tenure.retry('the report to the cluster', () =>
-        this.#report({ writer, reports: contents?.summary.reports ?? 0 }),
+        this.#report({ writer, archiveId: contents?.summary.id, reports: contents?.summary.reports ?? 0 }),
       );
-    const first = await open();
-    const retention = retentionOf(this.#options, first.opened.contents);
-    for (let isSaid = false; this.#checked(await ask(first.opened)) === null; isSaid = true) {
-      if (!isSaid)
-        onNotice(`standby: another archiver writes ${target.address}. This one would go on ${retention.text}`);
-      await tenure.sleep(this.#tuning.reportMs / 2);
+    let { opened: seen } = await open();
+    for (let [said, readMs] = ['', -Infinity]; ; await tenure.sleep(this.#tuning.reportMs / 2)) {
+      const verdict = await ask(seen);
+      if (this.#checked(verdict) !== null) break;
+      if (seen.contents !== null && clock.monotonicMs() - readMs < AUDITS_PER_STANDBY_READ * this.#tuning.auditMs)
+        continue;
+      // The target is read after the verdict, so it has what the verdict calls stored, unless it is another place.
+      [seen, readMs] = [(await open()).opened, clock.monotonicMs()];
+      const text = this.#standbyText(seen, verdict.kind === 'standby' ? verdict.storedMs : undefined);
+      if (text !== said) onNotice((said = text));
     }
     // The previous archiver may have written until the claim was granted.
     const { catalog, opened } = await open();
@@ -131,6 +139,19 @@ export class Archiver {
     }
     this.#hasSaidEmpty = false;
     return { writer, reports: verdict.reports, catalog, opened };
+  }
+
+  #standbyText({ contents }: OpenedArchive, storedMs: number | undefined): string {
+    const { address } = this.#options.target;
+    const reachedMs = contents === null ? 0 : (restorableSpans(contents).at(-1)?.[1] ?? 0);
+    // The margin is for a share that shows new files late.
+    if (storedMs === undefined || reachedMs > storedMs - this.#tuning.auditMs)
+      return `standby: another archiver writes ${address}. This one would go on ${retentionOf(this.#options, contents).text}`;
+    const cause =
+      contents === null
+        ? 'is empty: its mount is missing, or it is another place with the same address'
+        : 'lacks the newest objects: it is a copy';
+    return `another archiver writes this archive, but ${address} here ${cause}. Nothing is stored here meanwhile. A second archive needs a new prefix or directory`;
   }
 
   /**
@@ -148,7 +169,14 @@ export class Archiver {
 
   #report(report: Pick<Report, 'reports' | 'writer'> & Partial<Report>): Promise<Verdict> {
     const { source, target } = this.#options;
-    return source.report({ target: target.address, restorableToMs: null, trouble: null, isLast: false, ...report });
+    return source.report({
+      target: target.address,
+      server: target.server,
+      restorableToMs: null,
+      trouble: null,
+      isLast: false,
+      ...report,
+    });
   }
 
   /** Returns null for a standby. */
@@ -172,7 +200,7 @@ export class Archiver {
       fromMs: Math.ceil(catalog.completeMs),
       catalogMs: 0,
     };
-    const summary = { ...(opened.contents?.summary ?? begun), reports, keepMs };
+    const summary = { id, ...(opened.contents?.summary ?? begun), reports, keepMs };
     let claimedMs = clock.monotonicMs();
     const isClaimed = (): boolean => clock.monotonicMs() - claimedMs < CLAIM_MS;
     const writer = new ArchiveWriter({ target, tenure, writer: id, isClaimed, tuning }, opened, summary);
@@ -191,6 +219,7 @@ export class Archiver {
       const askedMs = clock.monotonicMs();
       const verdict = await this.#report({
         writer: id,
+        archiveId: summary.id,
         reports: writer.summary.reports,
         restorableToMs,
         trouble: tenure.trouble,

@@ -1,6 +1,6 @@
 /** Notices that a target has lost objects, as by a lost mount or a lifecycle rule, while writing to it still succeeds. */
 import { objectsOf } from './blobs.js';
-import { blobOf, type ArchiveRecord, type Contents } from './contents.js';
+import { blobOf, type ArchiveRecord, type Contents, type Summary } from './contents.js';
 import { newestRecords } from './coverage.js';
 import { BLOBS, originOf, SEGMENTS } from './names.js';
 import { isDamage, readSegment, segmentsBetween } from './segments.js';
@@ -11,6 +11,9 @@ import type { ArchiveWriter } from './writer.js';
 /** A bucket lists 1,000 objects per request, so an audit of the log costs about two requests per interval. */
 const LISTED_PER_INTERVAL = 2000;
 
+/** An archive with fewer segments is audited this many times as often, since another one may have begun in the same target. */
+const YOUNG = { segments: 6, audits: 10 } as const;
+
 export interface Losses {
   /** The name of one missing object. */
   readonly example: string;
@@ -18,8 +21,6 @@ export interface Losses {
   readonly records: readonly ArchiveRecord[];
   /** The highest number of a missing segment; 0 if none is missing. */
   readonly lastSequence: number;
-  /** See `isOvertaken`. */
-  readonly isOvertaken: boolean;
 }
 
 /** The objects of a folder, without the cold ones, which no restore can read. */
@@ -35,9 +36,18 @@ export async function namesIn(target: ArchiveTarget, folder: string): Promise<Re
  */
 export async function isOvertaken(
   target: ArchiveTarget,
-  { segments }: Contents,
+  contents: Contents,
   names: Iterable<string>,
 ): Promise<boolean> {
+  return (await rivalOf(target, contents, names)) !== null;
+}
+
+/** The summary of the segment by which `contents` are overtaken; null if they are not. */
+async function rivalOf(
+  target: ArchiveTarget,
+  { segments }: Contents,
+  names: Iterable<string>,
+): Promise<Summary | null> {
   const { last = 0, writer } = segments.at(-1) ?? {};
   for (const name of names) {
     const origin = originOf(name);
@@ -46,9 +56,16 @@ export async function isOvertaken(
     const rival = await readSegment(target, name).catch((error: Error) =>
       isDamage(error) ? null : Promise.reject(error),
     );
-    if (rival !== null) return true;
+    if (rival !== null) return rival.summary;
   }
-  return false;
+  return null;
+}
+
+/** An archiver of 0.9 gives its archive no id, so the cluster counts too. */
+function isOtherArchive(one: Summary, other: Summary): boolean {
+  const differ = (field: 'cluster' | 'historyId' | 'id'): boolean =>
+    (one[field] ?? other[field]) !== (other[field] ?? one[field]);
+  return differ('id') || differ('cluster') || differ('historyId');
 }
 
 /** Compares the target's listing with the stored contents: the blobs each time, and a long log less often. */
@@ -61,8 +78,8 @@ class Audit {
     this.#target = target;
   }
 
-  /** Resolves to null if nothing is missing. */
-  async losses(contents: Contents): Promise<Losses | null> {
+  /** Resolves to null if nothing is missing, and to `overtaken` if the target is to be opened again. */
+  async losses(contents: Contents): Promise<Losses | 'overtaken' | null> {
     const newest = newestRecords(contents);
     const blobs = await namesIn(this.#target, BLOBS);
     const missingParts = (record: ArchiveRecord): readonly string[] =>
@@ -79,14 +96,12 @@ class Audit {
     const lacksEntries = (record: ArchiveRecord): boolean =>
       record.kind === 'chain' && sequences.some((each) => each >= record.firstSequence && each <= record.lastSequence);
     const example = parts[0] ?? segments.at(-1);
+    const rival = await rivalOf(this.#target, contents, listed);
+    // A deposed archiver of this archive stops by itself. One of another archive has begun at the same time, and does not.
+    if (rival !== null && (example !== undefined || isOtherArchive(rival, contents.summary))) return 'overtaken';
     if (example === undefined) return null;
     const records = newest.filter((record) => missingParts(record).length > 0 || lacksEntries(record));
-    return {
-      example,
-      records,
-      lastSequence: sequences.at(-1) ?? 0,
-      isOvertaken: await isOvertaken(this.#target, contents, listed),
-    };
+    return { example, records, lastSequence: sequences.at(-1) ?? 0 };
   }
 }
 
@@ -101,12 +116,14 @@ export interface AuditOptions {
 export async function keepAuditing({ auditMs, target, tenure, writer }: AuditOptions): Promise<void> {
   const { onNotice } = tenure.options;
   const audit = new Audit(target);
-  for (; !tenure.hasEnded; await tenure.sleep(auditMs)) {
+  for (; !tenure.hasEnded; await tenure.sleep(writer.sequence < YOUNG.segments ? auditMs / YOUNG.audits : auditMs)) {
     const { stored } = writer;
     const losses = stored && (await tenure.retry('listing the archive', () => audit.losses(stored)));
     if (losses === null) continue;
-    if (losses.isOvertaken) {
-      onNotice(`${target.address} now holds another archive, as when a mount returns, and is opened again`);
+    if (losses === 'overtaken') {
+      onNotice(
+        `${target.address} now holds another archive, as when a mount returns or two were begun at once, and is opened again`,
+      );
       return tenure.end();
     }
     if (!writer.markLost(losses.records, losses.lastSequence)) continue;

@@ -98,6 +98,8 @@ export interface SegmentRange {
 }
 
 export interface Summary {
+  /** The archive's identity: the id of the writer that has begun it. An archive of 0.9 gets one when it is continued. */
+  readonly id?: string;
   readonly cluster: string;
   readonly historyId: string | null;
   /** See `Report.reports`. */

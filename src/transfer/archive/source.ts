@@ -81,8 +81,12 @@ export interface Catalog {
 
 /** An archiver's claim to an archive, and its progress. Each report renews the claim. */
 export interface Report {
-  /** The target's address without credentials, which names the archive in the cluster. */
+  /** The target's address without credentials. */
   readonly target: string;
+  /** See `ArchiveTarget`. */
+  readonly server?: string | undefined;
+  /** See `Summary.id`. The cluster knows an archive by it, and by the target and the server only while it has none. */
+  readonly archiveId?: string | undefined;
   /** The random id of this archiver. */
   readonly writer: string;
   /** The highest `Verdict.reports` that the target is known to hold. */
@@ -101,8 +105,8 @@ export type Verdict =
    * has reported a restorable time for this target.
    */
   | { readonly kind: 'granted'; readonly reports: number; readonly written?: true }
-  /** Another archiver has reported within CLAIM_MS. */
-  | { readonly kind: 'standby' }
+  /** Another archiver has reported within CLAIM_MS, and has stored the archive up to `storedMs`. */
+  | { readonly kind: 'standby'; readonly storedMs?: number }
   /** The cluster's count is below that of the report: the target was written for a copy of this cluster. */
   | { readonly kind: 'foreign' };
 

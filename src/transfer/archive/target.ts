@@ -14,6 +14,8 @@ export interface StoredObject {
 export interface ArchiveTarget {
   /** The address without credentials: an absolute path, or `s3://bucket/prefix`. */
   readonly address: string;
+  /** The server of a bucket, since a bucket's name is unique only there. */
+  readonly server?: string;
   /** Resolves when the object is durable. It has at most about 100 MiB. */
   put(name: string, content: Uint8Array): Promise<void>;
   /** Resolves to null if there is no such object. */

@@ -208,7 +208,7 @@ t.test('one archiver has the claim to a target, and the records are bounded', as
   t.strictSame(await report({ reports: 8, trouble: 'full' }), { kind: 'granted', reports: 9, written: true });
   const before = archivesOf(one);
   t.hasStrict(before[0], { restorableToMs: 5, trouble: 'full' });
-  t.strictSame(await report({ writer: 'b' }, other), { kind: 'standby' });
+  t.strictSame(await report({ writer: 'b' }, other), { kind: 'standby', storedMs: 5 });
   t.strictSame(await report({ reports: 10 }, other), { kind: 'foreign' });
   t.strictSame(archivesOf(other), before);
   await cluster.sleep(CLAIM_MS);
@@ -216,7 +216,7 @@ t.test('one archiver has the claim to a target, and the records are bounded', as
   const racing = await Promise.all([report({ writer: 'c' }), report({ writer: 'd' }, other)]);
   t.strictSame(racing.map((verdict) => JSON.stringify(verdict)).sort(), [
     '{"kind":"granted","reports":11,"written":true}',
-    '{"kind":"standby"}',
+    '{"kind":"standby","storedMs":5}',
   ]);
   for (let at = 1; at < ARCHIVES_MAX; at++) await report({ target: `/t${at}` });
   await t.rejects(report({ target: '/more' }), /kvorum archive forget/);

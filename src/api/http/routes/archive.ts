@@ -33,12 +33,15 @@ function neededCount(name: string, description: string): Field<number> {
   return needed(count(name, description), `"${name}" is missing`);
 }
 
-function neededName(name: string, description: string): Field<string> {
-  const bounded = converted(text(name, { description, maxLength: NAME_CHARACTERS_MAX }), (value) => {
+function boundedName(name: string, description: string): Field<string | undefined> {
+  return converted(text(name, { description, maxLength: NAME_CHARACTERS_MAX }), (value) => {
     if ((value?.length ?? 0) <= NAME_CHARACTERS_MAX) return value;
     throw new KvorumError('bad_request', `"${name}" has more than ${NAME_CHARACTERS_MAX} characters`);
   });
-  return needed(bounded, `"${name}" is missing`);
+}
+
+function neededName(name: string, description: string): Field<string> {
+  return needed(boundedName(name, description), `"${name}" is missing`);
 }
 
 const PARTITION = needed(queryText('partition', { description: 'As orders/3, or orders' }), '"partition" is missing');
@@ -153,6 +156,8 @@ export const ARCHIVE_ROUTES: readonly RouteSpec[] = [
     summary: 'Claim an archive for an archiver, and record up to when it can restore the cluster',
     fields: {
       target: TARGET,
+      server: boundedName('server', "The server of the target's bucket"),
+      archiveId: boundedName('archive_id', 'The id inside the archive, if it has one'),
       writer: neededName('writer', "The archiver's random id"),
       reports: neededCount('reports', 'The highest count of reports that the archive holds'),
       restorableToMs: integer('restorable_to_ms', {
@@ -168,6 +173,7 @@ export const ARCHIVE_ROUTES: readonly RouteSpec[] = [
         kind: part.oneOf('granted', 'standby', 'foreign'),
         reports: part.maybe(part.COUNT),
         written: part.maybe(part.FLAG),
+        storedMs: part.maybe(part.COUNT),
       }),
     }),
     handle: (exchange, { restorableToMs = null, trouble = null, ...report }) =>

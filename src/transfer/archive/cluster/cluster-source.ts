@@ -195,12 +195,13 @@ export function clusterSource(client: KvorumClient): ArchiveSource {
         path: '/admin/archive/libraries',
         read: async (response) => ((await json(response)) as { readonly libraries: SavedLibrary[] }).libraries,
       }),
-    report: ({ isLast, restorableToMs, trouble, ...report }) =>
+    report: ({ archiveId, isLast, restorableToMs, trouble, ...report }) =>
       replicas.ask({
         subject: '',
         path: '/admin/archive/report',
         body: {
           ...report,
+          archive_id: archiveId,
           last: isLast,
           ...(restorableToMs !== null && { restorable_to_ms: Math.floor(restorableToMs) }),
           ...(trouble !== null && trouble !== '' && { trouble: trouble.slice(0, 1000) }),

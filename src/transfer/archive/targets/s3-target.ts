@@ -37,6 +37,7 @@ interface Call {
 /** An archive under a prefix of a bucket. Each object is written by one request, so no partial upload is left behind. */
 export class S3Target implements ArchiveTarget {
   readonly address: string;
+  readonly server: string;
   readonly #location: S3Address;
   readonly #connection: Connection;
   readonly #callMs: number;
@@ -47,6 +48,7 @@ export class S3Target implements ArchiveTarget {
 
   private constructor(location: S3Address, connection: Connection, silenceMs: number) {
     this.address = `s3://${location.bucket}/${location.prefix}`.slice(0, -1);
+    this.server = connection.endpoint ?? 'AWS';
     this.#location = location;
     this.#connection = connection;
     this.#callMs = SILENCES_PER_CALL * silenceMs;

@@ -6,7 +6,7 @@ import { dirname, join } from 'node:path';
 import t, { type Test } from 'tap';
 import { archivesOf, forgetArchive } from '../../../../src/api/archive-records.js';
 import { localSource } from '../../../../src/api/archive-source.js';
-import { archiveWarnings } from '../../../../src/api/archive-status.js';
+import { archiveViews, archiveWarnings } from '../../../../src/api/archive-status.js';
 import { submitted } from '../../../../src/api/resp/keyspace-promises.js';
 import { Archiver, type ArchiverOptions } from '../../../../src/transfer/archive/archiver.js';
 import type { Overview } from '../../../../src/transfer/archive/cluster/overview.js';
@@ -41,6 +41,7 @@ class Archived {
   readonly objects = new Map<string, Uint8Array>();
   readonly #target: ArchiveTarget = {
     ...frozenTarget(this.objects),
+    server: 'near',
     put: (name, content) =>
       this.bytes + content.length > this.quota
         ? Promise.reject(new KvorumError('external_refused', 'QuotaExceeded'))
@@ -534,6 +535,54 @@ t.test('a clock that jumps ahead expires nothing, and its correction is a warnin
   );
   archived.catalogAheadMs = 0;
   await archived.cluster.until('the warning', () => archived.warnings.includes("the cluster's clock has not reached"));
+});
+
+t.test('an archive is known by its id and its server, and not by its address', async (t) => {
+  const archived = await Archived.start(t, { replicas: 1 });
+  await archived.cluster.sleep(6000);
+  const noticeAt = async (target: ArchiveTarget): Promise<string> => {
+    const { length } = archived.notices;
+    const stopFirst = archived.stop;
+    void archived.run(undefined, { target });
+    await archived.cluster.until('a notice', () => archived.notices.length > length);
+    await archived.stop();
+    archived.stop = stopFirst;
+    return archived.notices[length]!;
+  };
+  const copy = new Map(archived.objects);
+  await archived.cluster.sleep(6000);
+  t.matchStrict(await noticeAt({ ...frozenTarget(archived.objects), address: '/link' }), /^standby/);
+  t.matchStrict(await noticeAt({ ...frozenTarget(copy), address: '/copy' }), /it is a copy/);
+  t.matchStrict(await noticeAt(frozenTarget(new Map())), /here is empty/);
+  const far = { ...frozenTarget(new Map()), server: 'far', put: () => Promise.resolve() };
+  t.matchStrict(await noticeAt(far), /^archiving/);
+  t.strictSame(
+    archiveViews(archived.router)
+      .map(({ target }) => target)
+      .sort(),
+    ['s3://simulated/archive (far)', 's3://simulated/archive (near)'],
+  );
+});
+
+t.test('of two clusters that begin in one target, one is refused', async (t) => {
+  const archived = await Archived.start(t, { replicas: 1 });
+  await archived.stop();
+  archived.objects.clear();
+  await forgetArchive(archived.router, archivesOf(archived.router)[0]!.target);
+  const source = localSource(archived.router);
+  const other: ArchiveSource = {
+    ...source,
+    catalog: async () => ({ ...(await source.catalog()), cluster: 'other' }),
+    report: () => Promise.resolve({ kind: 'granted', reports: 1 }),
+  };
+  const refused: string[] = [];
+  for (const [name, each] of Object.entries({ local: source, other })) {
+    archived.run(undefined, { source: each }).catch(({ code }: KvorumError) => refused.push(`${name} ${code}`));
+    t.teardown(archived.stop);
+  }
+  await archived.cluster.sleep(20_000);
+  const loser = (await archived.caughtUp()).summary.cluster === 'local' ? 'other' : 'local';
+  t.strictSame(refused, [`${loser} archive_of_other_cluster`]);
 });
 
 t.test('verify names each lost object, and lists the times that are left', async (t) => {
