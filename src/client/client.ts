@@ -171,14 +171,14 @@ export class KvorumClient extends AdminClient implements Disposable {
   /** Creates a client. Throws `usage` without a valid HTTP address. */
   constructor(options: ConnectOptions) {
     checkOptions('connect', options, CONNECT, { session: 'token', token: 'password' });
-    const { keyspace, node, nodes, retryWrites = true, session, timeoutMs = TIMEOUT_MS, tls } = options;
+    const { keyspace, name, node, nodes, retryWrites = true, session, timeoutMs = TIMEOUT_MS, tls } = options;
     if ((node === undefined) === (nodes === undefined)) {
       const detail = "connect takes the address of one replica or of several: { node: 'http://…' } or { nodes: [...] }";
       throw new KvorumError('usage', detail);
     }
     const tokens = session === false ? null : new SessionTokens(typeof session === 'string' ? session : null);
     const failover = nodes !== undefined;
-    const shared = { failover, keyspace, timeoutMs, retryWrites, tokens, tls };
+    const shared = { failover, keyspace, name, timeoutMs, retryWrites, tokens, tls };
     super(new Requests({ ...shared, nodes: nodes ?? [node ?? ''], authorization: authorizationOf(options) }));
     this.#root = keyspace === undefined ? '' : `/keyspaces/${percentEncode(toBytes(keyspace))}`;
     this.#keyPrefix = new KeyPrefix(options.keyPrefix);

@@ -26,6 +26,8 @@ export interface ConnectOptions {
    * the server applies it once. With false, such a write fails with `outcome_unknown` immediately.
    */
   readonly retryWrites?: boolean;
+  /** The client's name, as of CLIENT SETNAME, by which an archive tells its writes from those of others. */
+  readonly name?: string;
   /** TLS settings for https:// addresses. */
   readonly tls?: TlsOptions;
   /** The user name, given together with `password`. */
@@ -43,6 +45,7 @@ export const CONNECT = [
   'timeoutMs',
   'session',
   'retryWrites',
+  'name',
   'tls',
   'user',
   'password',

@@ -66,6 +66,10 @@ const TLS: Kind = {
       ([name, pem]) => ['ca', 'cert', 'key'].includes(name) && (pem === undefined || KEY.fits(pem)),
     ),
 };
+const NAME: Kind = {
+  wanted: 'a name of printable ASCII characters without spaces',
+  fits: (value) => typeof value === 'string' && /^[!-~]+$/.test(value),
+};
 const CALLBACK: Kind = { wanted: 'a function', fits: (value) => typeof value === 'function' };
 const ANY: Kind = { wanted: 'anything', fits: () => true };
 
@@ -99,6 +103,7 @@ const KINDS = {
   limit: POSITIVE,
   load: POSITIVE,
   logger: ANY,
+  name: NAME,
   node: TEXT,
   nodes: ADDRESSES,
   onProgress: CALLBACK,

@@ -1,6 +1,7 @@
 import { Buffer } from 'node:buffer';
 import { setMaxListeners } from 'node:events';
 import type { IncomingMessage } from 'node:http';
+import { CLIENT_NAME_HEADER } from '../base/author.js';
 import { KvorumError } from '../base/errors/error.js';
 import { performance, sleep } from '../base/timers.js';
 import type { Body } from './answers.js';
@@ -77,6 +78,7 @@ export interface RequestsOptions {
   readonly tokens: SessionTokens | null;
   /** The Authorization header, or null. */
   readonly authorization: string | null;
+  readonly name?: string | undefined;
 }
 
 /** The state of a call in progress. */
@@ -117,8 +119,11 @@ export class Requests implements WatchTransport<Endpoint> {
   /** Creates the sender. Throws `usage` for an invalid HTTP address. */
   constructor(options: RequestsOptions) {
     this.#options = options;
-    const { authorization } = options;
-    this.#identity = authorization === null ? {} : { authorization };
+    const { authorization, name } = options;
+    this.#identity = {
+      ...(authorization !== null && { authorization }),
+      ...(name !== undefined && { [CLIENT_NAME_HEADER]: name }),
+    };
     this.#endpoints = new Endpoints(options.nodes, options.timeoutMs, options.tls);
     this.#discovery = options.failover ? new Discovery(this.#endpoints, options.keyspace, options.authorization) : null;
   }

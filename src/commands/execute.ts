@@ -13,6 +13,7 @@ import { runLoggedScript } from './legacy/logged-scripts.js';
 import { PRIVATE_CHECK } from './private-calls.js';
 import { ReadTransaction, readContained } from './read.js';
 import { isError, limitReasonOf, sizeAdviceOf, sizeLimitError } from './replies.js';
+import { REVISION_CHECK, REWIND_HOLD } from './revert-calls.js';
 import type { FullKeyspace } from './script-bound.js';
 import { AdmittedReplies, REPLY_DROPPED, REPLY_TOO_LARGE, ReplyLimit, sizeOfReply } from './reply-limit.js';
 import {
@@ -41,6 +42,9 @@ const LOGGED_CALL_BYTES = 8;
 
 /** The size from which the reply of a write counts against the heap: that of a pop of thousands of elements. */
 const LARGE_REPLY_BYTES = 1024 * 1024;
+
+/** A request that begins with one of these calls is undone by its first error. */
+const ALL_OR_NOTHING: ReadonlySet<string | undefined> = new Set([PRIVATE_CHECK, REVISION_CHECK, REWIND_HOLD]);
 
 export interface StagedCalls {
   /** The transaction with the staged changes, which the caller commits. */
@@ -105,7 +109,7 @@ export function stageCalls(below: KeysBelow, calls: Calls, options: CallOptions)
     ? new AdmittedReplies(budget, calls.isForwarded === true, options.onProgress)
     : new ReplyLimit(options.wantsReplies, options.onProgress);
   const replies: Reply[] = [];
-  const isAllOrNothing = list[0]?.name === PRIVATE_CHECK;
+  const isAllOrNothing = ALL_OR_NOTHING.has(list[0]?.name);
   const footprint = budget.isLocal && list[0]?.wantsFootprint ? new FootprintRecorder() : null;
   const time = new RequestTime(tx, options.context?.clock);
   const extras: Extras = { full: options.full, footprint, flush: null, time, replica: options.context?.replica };

@@ -11,7 +11,7 @@ import type { Command, KeyString } from '../kv/types.js';
 import { stringOf } from './arguments.js';
 import { defineCommands, type Run } from './definition.js';
 
-const NAME = 'hash.reclaim';
+export const RECLAIM_FIELDS = 'hash.reclaim';
 /** The bounds of one call, which takes up to some tens of milliseconds. */
 const BATCH = { fields: 4096, hashes: 1024, keyBytes: LIMITS.entryPayloadBytes } as const;
 
@@ -20,7 +20,7 @@ export function reclaimCommand(list: (limit: number) => readonly KeyString[]): C
   let bytes = 0;
   const keys = list(BATCH.hashes).filter(({ length }) => (bytes += length) <= BATCH.keyBytes);
   if (keys.length === 0) return null;
-  const call = { name: NAME, args: [String(BATCH.fields), ...keys].map(latin1ToBytes) };
+  const call = { name: RECLAIM_FIELDS, args: [String(BATCH.fields), ...keys].map(latin1ToBytes) };
   const limits = { keyBytes: LIMITS.keyBytesCeiling, valueBytes: LIMITS.valueBytesCeiling };
   return { operations: [], calls: { list: [call], ...limits, level: FIELD_EXPIRY_LEVEL, isEffects: true } };
 }
@@ -42,7 +42,7 @@ const reclaim: Run = (tx, args) => {
 
 export const RECLAIM_COMMANDS = defineCommands('hash', [
   {
-    name: NAME,
+    name: RECLAIM_FIELDS,
     removes: 'only',
     level: FIELD_EXPIRY_LEVEL,
     since: '7.4.0',

@@ -21,6 +21,7 @@ import { KEY_COMMANDS } from './keys.js';
 import { LIST_COMMANDS } from './lists.js';
 import { PRIVATE_COMMANDS } from './private-calls.js';
 import { WRONG_TYPE, wrongArity, WrongType, type ErrorReply } from './replies.js';
+import { REVERT_COMMANDS } from './revert-calls.js';
 import { SET_COMMANDS } from './sets.js';
 import { SORT_COMMANDS } from './sort.js';
 import { SORTED_SET_COMMANDS } from './sorted-sets.js';
@@ -59,7 +60,10 @@ export const CALLS: ReadonlyMap<string, CallSpec> = new Map(SPECS.map((spec) => 
 assert(CALLS.size === SPECS.length, 'command names are unique');
 
 const INTERNAL_CALLS: ReadonlyMap<string, CallSpec> = new Map(
-  [...CHUNK_COMMANDS, ...RECLAIM_COMMANDS, ...EVICT_COMMANDS, ...PRIVATE_COMMANDS].map((spec) => [spec.name, spec]),
+  [...CHUNK_COMMANDS, ...RECLAIM_COMMANDS, ...EVICT_COMMANDS, ...PRIVATE_COMMANDS, ...REVERT_COMMANDS].map((spec) => [
+    spec.name,
+    spec,
+  ]),
 );
 
 /** CALLS, and the internal calls that only a replica issues: neither clients nor scripts can name those. */

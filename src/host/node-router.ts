@@ -167,6 +167,10 @@ export class NodeRouter implements Router {
     return this.#options.replica.admission.history.id;
   }
 
+  get isArchived(): boolean {
+    return this.system?.isArchived === true;
+  }
+
   get access(): AccessControl {
     return this.#access.control;
   }

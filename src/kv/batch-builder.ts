@@ -1,6 +1,8 @@
 import { latin1Slice, varintSize, writeVarint } from '../../native-like/bytes/index.js';
 import { assert } from '../base/assert.js';
+import type { Author } from '../base/author.js';
 import { LIMITS } from '../base/limits.js';
+import { AuthorRuns } from './batch-authors.js';
 import { takeTimed } from './batch-time.js';
 import { ByteWriter, copyBytes, copyOfValue } from './byte-writer.js';
 import { writeCommand } from './command-encoder.js';
@@ -25,6 +27,7 @@ export interface LightCall {
 export class BatchBuilder {
   readonly #writer = new ByteWriter();
   readonly #hasLeader: boolean;
+  readonly #authors = new AuthorRuns();
   #count = 0;
   #needsTime = false;
 
@@ -135,6 +138,16 @@ export class BatchBuilder {
     }
     this.#count++;
     this.#needsTime ||= this.#hasLeader && needsTime(command);
+  }
+
+  /** Names the author of the command that was just added. It is called for every command of a batch, or for none. */
+  addAuthor(author: Author | undefined): void {
+    this.#authors.add(author);
+  }
+
+  /** Writes the authors behind the last command. */
+  endAuthors(): void {
+    this.#authors.writeTo(this.#writer);
   }
 
   /** Ends the batch with a number that distinguishes it from other batches with the same commands. */

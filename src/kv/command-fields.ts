@@ -10,6 +10,7 @@ export const BATCH = {
   leadMs: 0x41,
   messages: 0x4a,
   scriptTime: 0x50,
+  authors: 0x5a,
 } as const;
 export const COMMAND = {
   operations: 0x0a,

@@ -2,6 +2,7 @@
  * Private records hold Kvorum's own state in a leader-based group (DESIGN.md#private-records). Each is an item under id 0
  * of the element map, so it is replicated, checkpointed and compared like an element, and is no key.
  */
+import { latin1Slice, latin1ToBytes } from '../../native-like/bytes/index.js';
 import type { Revision } from '../base/brand.js';
 import { ByteWriter } from './byte-writer.js';
 import { FIRST_ID, NEXT_ID_KEY, prefixOf, type ElementReader } from './collections/elements.js';
@@ -40,6 +41,23 @@ export const IMPORT_MODE = `${PRIVATE.group}importing`;
 export const LAST_MOVE = `${PRIVATE.group}last-move`;
 /** No MOVE out of the group starts until this record expires. */
 export const MOVE_PAUSE = `${PRIVATE.group}move-pause`;
+/** The last rewind that has closed the group, and whether it still does (commands/revert-calls.ts). */
+export const REWIND = `${PRIVATE.group}rewind`;
+
+export interface RewindState {
+  /** Rises with each rewind, and with each repetition of one; 0 before the first. */
+  readonly id: number;
+  readonly isClosed: boolean;
+}
+
+export function encodeRewind({ id, isClosed }: RewindState): Uint8Array {
+  return latin1ToBytes(`${id} ${isClosed ? 'closed' : 'open'}`);
+}
+
+export function rewindStateOf(record: Item | null): RewindState {
+  const [id = 0, stage] = record === null ? [] : latin1Slice(record.source, record.start, record.end).split(' ');
+  return { id: Number(id), isClosed: stage === 'closed' };
+}
 
 export function rangeOfKind(kind: string): PrivateRange {
   return { start: NEXT_ID_KEY + kind, end: `${NEXT_ID_KEY}${kind}\xff` };

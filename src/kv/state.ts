@@ -11,7 +11,7 @@ import { collectionId, PACKED } from './collections/header.js';
 import { renewSlabs } from './collections/record-slabs.js';
 import { localError } from './containment.js';
 import { Expiries, FIELD_EXPIRIES, KEY_EXPIRIES } from './expiries.js';
-import { PRIVATE_RECORDS_LEVEL } from './feature-level.js';
+import { PRIVATE_RECORDS_LEVEL, REWIND_LEVEL } from './feature-level.js';
 import { FlushedKeys } from './flushed-keys.js';
 import type { ChangeHistory } from './history.js';
 import { stageOf } from './closing.js';
@@ -21,7 +21,16 @@ import type { ChangeSetReader } from './change-set.js';
 import { commitChangeSet, type VacatedKey } from './commit-change-set.js';
 import { isTransientKeyOf05 } from './legacy/state-keys.js';
 import { PROGRESS_CHANGES, type Overlay } from './overlay.js';
-import { IMPORT_MODE, PRIVATE, privateItem, privateItems, SWEPT, type PrivateEntry } from './private-records.js';
+import {
+  IMPORT_MODE,
+  PRIVATE,
+  privateItem,
+  privateItems,
+  SWEPT,
+  type PrivateEntry,
+  REWIND,
+  rewindStateOf,
+} from './private-records.js';
 import {
   decodeItem,
   encodeItem,
@@ -177,6 +186,9 @@ export class KvState implements KvReader {
   /** The time by which readers judge expiry: `#expiryMs`, or later after `hideUntil`. */
   #shownMs = 0;
   #isImporting: boolean;
+  /** See KvReader. */
+  rewindId = 0;
+  isRewinding = false;
   /** False while no load or move has a record, which spares the sweep a sort of the memtable. */
   #mayBeUnsettled = true;
 
@@ -208,6 +220,7 @@ export class KvState implements KvReader {
     this.#revision = revision;
     this.#timeMs = timeMs;
     this.#isImporting = level >= PRIVATE_RECORDS_LEVEL && privateItem(this.elements, IMPORT_MODE) !== null;
+    if (level >= REWIND_LEVEL) this.#readRewind();
     this.#resetExpiryTime();
     this.#lag = lag;
     this.closingLevel = closed;
@@ -241,6 +254,10 @@ export class KvState implements KvReader {
 
   get isImporting(): boolean {
     return this.#isImporting;
+  }
+
+  #readRewind(): void {
+    ({ id: this.rewindId, isClosed: this.isRewinding } = rewindStateOf(privateItem(this.elements, REWIND)));
   }
 
   #resetExpiryTime(): void {
@@ -720,6 +737,7 @@ export class KvState implements KvReader {
 
   #notePrivate(changed: readonly string[]): void {
     this.#mayBeUnsettled ||= changed.some((name) => name.startsWith(PRIVATE.load) || name.startsWith(PRIVATE.move));
+    if (changed.includes(REWIND)) this.#readRewind();
     if (!changed.includes(IMPORT_MODE)) return;
     this.#isImporting = privateItem(this.elements, IMPORT_MODE) !== null;
     this.#resetExpiryTime();

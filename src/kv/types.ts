@@ -386,6 +386,9 @@ export interface KvReader {
   readonly closingLevel?: number;
   /** True in import mode, in which nothing expires or is evicted. Absent unless it is a local leader-based group. */
   readonly isImporting?: boolean;
+  /** True while a rewind has closed the group to clients, and the id of the last rewind that has. Absent like `isImporting`. */
+  readonly isRewinding?: boolean;
+  readonly rewindId?: number;
   /** Lists up to `limit` private records of loads and moves. Absent like `isImporting`. */
   unsettledRecords?(limit: number): readonly (readonly [name: string, item: Item])[];
   /** The feature level of the applied state (feature-level.ts). Absent unless it is a local leader-based group. */

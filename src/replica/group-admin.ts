@@ -270,17 +270,21 @@ export interface StateDigest {
 export interface StateCopy {
   /** True if the group was in import mode. */
   readonly isImporting?: boolean;
+  /** True if a rewind had closed the group, so that its keys may be of two times. */
+  readonly isRewinding?: boolean;
   /** The keys that a MOVE has taken, which `next` leaves out, in the order of their saved names. */
-  moving?(): readonly { readonly facts: MovingKey; read(): BackupItem | CopiedCollection }[];
+  moving?(): readonly { readonly facts: MovingKey; read(): CopiedKey }[];
   /** The revision of the snapshot's last change; in a leaderless group, its Lamport counter. */
   readonly revision: number;
   readonly keys: number;
   /** The history of the snapshot: revisions are comparable only between copies with the same one (see PartHead). */
   readonly history: string;
   /** Returns the next chunk of about `maxBytes`, in key order and possibly empty; null at the end. */
-  next(maxBytes: number): readonly (BackupItem | CopiedCollection)[] | null;
+  next(maxBytes: number): readonly CopiedKey[] | null;
   close(): void;
 }
+
+export type CopiedKey = BackupItem | CopiedCollection;
 
 /** A collection in a StateCopy, whose elements are read on demand until the copy is closed. */
 export interface CopiedCollection extends Pick<CollectionChunk, 'type' | 'expiresAtMs'> {

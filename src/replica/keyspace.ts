@@ -4,6 +4,7 @@
  * Everything runs on the replica's event loop, and nothing returns a promise: a waiter is called once, in the turn in
  * which the answer is known. Writes that are submitted to one keyspace one after another are applied in that order.
  */
+import type { Author } from '../base/author.js';
 import type { ReplicaId, Revision, Term } from '../base/brand.js';
 import type { Dot } from '../base/dot.js';
 import type { KvorumError } from '../base/errors/error.js';
@@ -25,6 +26,8 @@ import type { ChangeFeed } from './change-feed.js';
 import type { GroupAdmin, LeaderlessWrites } from './group-admin.js';
 
 export interface WriteWaiter {
+  /** The client that writes; absent unless the cluster has an archive. A waiter that wraps another passes it on. */
+  readonly author?: Author | undefined;
   /**
    * How long a local member waits for the outcome of a proposed write, if that is longer than for other writes. It is
    * for a write whose result cannot be had again, such as a pop.
@@ -48,6 +51,8 @@ export interface ReadWaiter {
    * Otherwise routing repeats the read at other replicas, which need its keys, range or call.
    */
   readonly repeatsItself?: true;
+  /** Set for a barrier, which reads no key, and so is served while a rewind has closed the group. */
+  readonly passesRewind?: true;
   /** Reports that a read of `readInOrder` has left the write path, so that a later write could overtake it. */
   onDetached?(token: number): void;
   /**

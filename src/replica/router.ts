@@ -82,6 +82,8 @@ export interface Router {
   readonly cluster: string;
   /** The cluster's history id; null while this replica knows none. */
   readonly historyId: string | null;
+  /** True while the cluster has an archive, for which writes name their authors. */
+  readonly isArchived: boolean;
   readonly self: ReplicaId;
   readonly region: string | null;
   /**

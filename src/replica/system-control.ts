@@ -56,6 +56,7 @@ export interface SystemControl {
   readonly isFollowed: boolean;
   /** The latest drops of keyspaces, oldest first. They are of the same moment as this replica's list of keyspaces. */
   readonly drops: readonly Drop[];
+  readonly isArchived: boolean;
   readonly tails: LogTailReader;
   readonly members: MemberControl;
   readonly databases: DatabaseControl;

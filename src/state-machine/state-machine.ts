@@ -15,6 +15,7 @@ import type { Revision } from '../base/brand.js';
 import { KvorumError } from '../base/errors/error.js';
 import { LIMITS } from '../base/limits.js';
 import type { RisingClock } from '../base/rising-clock.js';
+import { passesRewind } from '../commands/revert-calls.js';
 import { scriptTimeIn } from '../kv/batch-notes.js';
 import { BatchReader, withoutLargeReceipt } from '../kv/batch-reader.js';
 import { lagOf } from '../kv/batch-time.js';
@@ -69,6 +70,7 @@ export type ProjectionBase = Readonly<
     elements: Pick<KvState['elements'], 'get' | 'scan'>;
     history?: KvState['history'];
     isImporting?: boolean;
+    isRewinding?: boolean;
     downtimeMs?: number | undefined;
   }
 >;
@@ -125,37 +127,69 @@ export class KvStateMachine {
    * before they are proposed, and checksummed afterwards.
    */
   applyBatch(payload: Uint8Array, sink: ResultSink | null): void {
-    const state = this.#state;
     try {
-      const reader = new BatchReader(withoutLargeReceipt(payload));
-      state.begin(reader.timeMs, lagOf(payload), reader.leadMs);
-      const scriptTimeUs = scriptTimeIn(reader.source);
-      if (scriptTimeUs > state.scriptTimeUs) {
-        state.scriptTimeUs = scriptTimeUs;
-        state.scriptClock?.raise(scriptTimeUs);
-      }
-      for (let position = 0; ; position++) {
-        const start = reader.at;
-        const form = reader.next();
-        if (form === 'end') {
-          state.removeExpired(REMOVED_MIN + REMOVED_PER_COMMAND * position);
-          this.#light = null;
-          return state.end();
-        }
-        if (form === 'command' && !this.#isExpiringPut(reader)) {
-          position += this.#applyNext(reader, position, sink) - 1;
-          state.history?.afterCommand();
-        } else if (state.closed !== 0) sink?.onClosed?.(position);
-        else if (form === 'put' && sink === null) state.putBlind(reader, start);
-        else {
-          const created = state.put(reader, start, form === 'put' ? 0 : state.useTime() + reader.leadMs + reader.ttlMs);
-          sink?.onPut(position, created, state.revision);
-        }
-      }
+      const reader = this.#begin(payload);
+      let position = 0;
+      for (let count = 1; count > 0; position += count) count = this.#step(reader, position, sink);
+      this.#end(position);
     } catch (error) {
-      if (!(error instanceof DecodeError)) throw error;
-      throw new InvariantViolation(`a committed batch does not decode: ${error.message}`, { cause: error });
+      throw asViolation(error);
     }
+  }
+
+  /**
+   * Like `applyBatch` without a sink. It yields after each command or change set, with the reader at that command, and the number of
+   * commands that it stands for. The last step removes expired keys.
+   */
+  *applyInSteps(payload: Uint8Array): Generator<{ readonly reader: BatchReader; readonly commands: number }, void> {
+    try {
+      const reader = this.#begin(payload);
+      let position = 0;
+      for (let commands; (commands = this.#step(reader, position, null)) > 0; position += commands)
+        yield { reader, commands };
+      this.#end(position);
+    } catch (error) {
+      throw asViolation(error);
+    }
+  }
+
+  #begin(payload: Uint8Array): BatchReader {
+    const state = this.#state;
+    const reader = new BatchReader(withoutLargeReceipt(payload));
+    state.begin(reader.timeMs, lagOf(payload), reader.leadMs);
+    const scriptTimeUs = scriptTimeIn(reader.source);
+    if (scriptTimeUs > state.scriptTimeUs) {
+      state.scriptTimeUs = scriptTimeUs;
+      state.scriptClock?.raise(scriptTimeUs);
+    }
+    return reader;
+  }
+
+  /** Applies the reader's next command. Returns the number of commands that it stands for, and 0 at the end of the batch. */
+  #step(reader: BatchReader, position: number, sink: ResultSink | null): number {
+    const state = this.#state;
+    const start = reader.at;
+    const form = reader.next();
+    if (form === 'end') return 0;
+    if (form === 'command' && !this.#isExpiringPut(reader)) {
+      const commands = this.#applyNext(reader, position, sink);
+      state.history?.afterCommand();
+      return commands;
+    }
+    if (state.closed !== 0) sink?.onClosed?.(position);
+    else if (state.isRewinding) sink?.onFailed?.(position, new KvorumError('rewinding'));
+    else if (form === 'put' && sink === null) state.putBlind(reader, start);
+    else {
+      const created = state.put(reader, start, form === 'put' ? 0 : state.useTime() + reader.leadMs + reader.ttlMs);
+      sink?.onPut(position, created, state.revision);
+    }
+    return 1;
+  }
+
+  #end(commands: number): void {
+    this.#state.removeExpired(REMOVED_MIN + REMOVED_PER_COMMAND * commands);
+    this.#light = null;
+    this.#state.end();
   }
 
   /** Applies the reader's current command, which is no plain put. Returns the number of commands that it stands for. */
@@ -172,7 +206,7 @@ export class KvStateMachine {
   /** Returns false unless the current command is a light call in an open group. */
   #applyLight(reader: BatchReader, level: number, position: number, sink: ResultSink | null): boolean {
     const state = this.#state;
-    const call = state.closed === 0 ? reader.soleCall(LIGHT.argumentsMax) : null;
+    const call = state.closed === 0 && !state.isRewinding ? reader.soleCall(LIGHT.argumentsMax) : null;
     const spec = call && lightSpecOf(call);
     if (call === null || spec === null || spec.level > level) return false;
     state.showAll();
@@ -203,6 +237,8 @@ export class KvStateMachine {
     else if (this.#state.closed !== 0) return sink?.onClosed?.(position);
     else this.#state.raiseLevel(levelOf(command));
     if (downtimeMs !== undefined) this.#state.addDowntime(downtimeMs);
+    if (this.#state.isRewinding && minRevision === undefined && !passesRewind(command))
+      return sink?.onFailed?.(position, new KvorumError('rewinding'));
     const result = session === null ? this.#run(command, sink !== null) : this.#executeOnce(command, session);
     if (sink === null) return;
     if (result instanceof CommandFailure) return sink.onFailed?.(position, new KvorumError('internal', result.error));
@@ -540,4 +576,9 @@ export class KvStateMachine {
 
 function isPlainPut(operation: Operation | undefined): boolean {
   return operation?.op === 'put' && operation.condition === undefined && operation.returnPrevious !== true;
+}
+
+function asViolation(error: unknown): unknown {
+  if (!(error instanceof DecodeError)) return error;
+  return new InvariantViolation(`a committed batch does not decode: ${error.message}`, { cause: error });
 }

@@ -6,6 +6,7 @@ import type { AccessControl } from '../../access/access-control.js';
 import type { Principal } from '../../access/principal.js';
 import type { Quota } from '../../access/quota.js';
 import { withoutTokens } from '../../access/secrets.js';
+import { authorOf, CLIENT_NAME_HEADER, type Author } from '../../base/author.js';
 import { KvorumError, isKvorumError, toKvorumError } from '../../base/errors/error.js';
 import { isError } from '../../base/errors/is-error.js';
 import { pinHiddenClass } from '../../base/hidden-class.js';
@@ -82,6 +83,13 @@ export class Exchange {
   /** The authenticated client, or the anonymous principal. */
   get principal(): Principal {
     return this.request.principal ?? this.#context.access.anonymous;
+  }
+
+  /** As `WriteWaiter.author`. The address has no port, since a client pools its connections. */
+  get author(): Author | undefined {
+    if (!this.router.isArchived) return undefined;
+    const { remoteAddress = '' } = this.request.raw.socket;
+    return authorOf(this.principal.user, this.header(CLIENT_NAME_HEADER) ?? '', remoteAddress);
   }
 
   /** The path and query as the client wrote them. */

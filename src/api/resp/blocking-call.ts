@@ -13,7 +13,7 @@ import { writeReply } from './reply-writer.js';
 
 const UNBLOCKED: Outcome = { kind: 'reply', reply: { error: 'UNBLOCKED client unblocked via CLIENT UNBLOCK' } };
 
-export interface BlockingConnection extends Pick<Client, 'address' | 'closed' | 'closing' | 'server'> {
+export interface BlockingConnection extends Pick<Client, 'address' | 'author' | 'closed' | 'closing' | 'server'> {
   readonly hasClientClosed: boolean;
   readonly replies: ReplyQueue;
   scheduleFlush(): void;
@@ -40,6 +40,7 @@ export class BlockingCall {
     this.#connection = connection;
     this.#token = connection.replies.open(command, null, startedMs);
     this.#call = connection.server.blockedCalls.begin({
+      author: connection.author,
       keyspace,
       spec,
       args,

@@ -1,6 +1,7 @@
 import type { AccessControl } from '../../access/access-control.js';
 import type { Principal } from '../../access/principal.js';
 import type { Quota } from '../../access/quota.js';
+import type { Author } from '../../base/author.js';
 import type { Clock } from '../../base/clock.js';
 import { parseDatabaseName } from '../../base/databases.js';
 import type { KvorumError } from '../../base/errors/error.js';
@@ -171,6 +172,8 @@ export interface Client extends PushTarget {
   /** The authenticated user, or the anonymous principal. */
   principal: Principal;
   name: string;
+  /** As `WriteWaiter.author`. */
+  readonly author?: Author | undefined;
   /** The role that the client takes this replica for, as its first subcommand shows (commands/handshake.ts). */
   takenFor: 'sentinel' | 'server' | null;
   libName: string;

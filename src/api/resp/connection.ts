@@ -6,6 +6,7 @@ import type { Principal } from '../../access/principal.js';
 import { quotaName } from '../../access/quota.js';
 import { requestHold } from '../../base/accept-drain.js';
 import { assert } from '../../base/assert.js';
+import { authorOf, type Author } from '../../base/author.js';
 import { KvorumError, toKvorumError } from '../../base/errors/error.js';
 import { pinHiddenClass } from '../../base/hidden-class.js';
 import { LIMITS } from '../../base/limits.js';
@@ -91,7 +92,6 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   readonly connectedAtMs: number;
   lastActiveMs: number;
   lastCommand = 'NULL';
-  name = '';
   takenFor: Client['takenFor'] = null;
   libName = '';
   libVersion = '';
@@ -120,6 +120,9 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   readonly #data: DataCommands;
   readonly #pushLimit: PushLimit;
   #principal: Principal;
+  #name = '';
+  /** The cached author, which follows the principal and the name. */
+  #author: Author | null = null;
   /** The principal's grants at the last check, for detecting a revocation. */
   #grants: readonly Grant[];
   #denied: readonly string[] = [];
@@ -182,12 +185,27 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     pinHiddenClass(this);
   }
 
+  get name(): string {
+    return this.#name;
+  }
+
+  set name(name: string) {
+    this.#name = name;
+    this.#author = null;
+  }
+
+  get author(): Author | undefined {
+    if (!this.server.router.isArchived) return undefined;
+    return (this.#author ??= authorOf(this.#principal.user, this.#name, this.address));
+  }
+
   get principal(): Principal {
     return this.#principal;
   }
 
   set principal(principal: Principal) {
     this.#principal = principal;
+    this.#author = null;
     this.#grants = principal.grants;
     this.#denied = principal.denied;
     trackerOf(this)?.onRightsChanged();

@@ -1,3 +1,4 @@
+import type { Author } from '../../base/author.js';
 import { keysOfCommand } from '../../commands/command-keys.js';
 import type { CommandResult, Command, KvReader } from '../../kv/types.js';
 import type {
@@ -12,9 +13,15 @@ import type { Client } from './client.js';
 import { inSession } from './placed-session.js';
 
 /** Keyspace.submit as a promise, for commands that make several requests in sequence. */
-export function submitted(keyspace: Keyspace, command: Command, options?: WriteOptions): Promise<CommandResult> {
+export function submitted(
+  keyspace: Keyspace,
+  command: Command,
+  options?: WriteOptions,
+  author?: Author,
+): Promise<CommandResult> {
   return new Promise((resolve, reject) => {
     const waiter: WriteWaiter = {
+      author,
       onPut: (_token, created, revision) =>
         resolve({
           revision,
@@ -38,7 +45,7 @@ export async function submittedBy(
 ): Promise<CommandResult> {
   const session = client.sessionIn(keyspace);
   const keys = keysOfCommand(command);
-  const result = await submitted(keyspace, command, inSession(options, session?.request(keys)));
+  const result = await submitted(keyspace, command, inSession(options, session?.request(keys)), client.author);
   session?.observeWrite(keys, result);
   return result;
 }

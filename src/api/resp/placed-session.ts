@@ -57,6 +57,7 @@ export class PlacedSession {
   #waiter(keys: readonly KeyString[]): SessionRequest['waiter'] {
     const connection = this.#connection;
     return {
+      author: connection.author,
       onPut: (token, created, revision, dot) => {
         if (dot !== undefined) this.observeWrite(keys, { revision, dot });
         connection.onPut(token, created, revision, dot);

@@ -42,6 +42,14 @@ export const CLUSTER_ERRORS = {
     retry: 'after',
     help: 'The replica is replaying its write-ahead log; /readyz?verbose shows when it is ready.',
   },
+  rewinding: {
+    title: 'The keyspace is being rewound',
+    http: 503,
+    resp: 'LOADING',
+    exit: 5,
+    retry: 'after',
+    help: 'The request had no effect. The keyspace opens when kvorum restore --rewind ends; if that command has died, kvorum doctor says how to go on.',
+  },
   read_timeout: {
     title: 'The read could not be confirmed in time',
     http: 503,

@@ -233,6 +233,7 @@ export class RoutedKeyspace implements Keyspace {
     if (this.partitions === undefined || command.operations.length < 2) return waiter;
     const layout = this.#layout;
     return {
+      author: waiter.author,
       onPut: (...answer) => waiter.onPut(...answer),
       onResult: (token, result) => waiter.onResult(token, withSplitParts(result, this.#layout / layout)),
       onError: (...answer) => waiter.onError(...answer),

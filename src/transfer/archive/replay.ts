@@ -5,20 +5,17 @@ import { MAGIC, type BackupHead, type PartEnd } from '../backup/format/documents
 import { FRAME, FrameDecoder, sealJson } from '../backup/format/frames.js';
 import type { BackupItem } from '../backup/format/items.js';
 import { assertDefined } from '../../base/assert.js';
-import type { GroupId } from '../../base/brand.js';
 import { KvorumError } from '../../base/errors/error.js';
 import { DecodeError } from '../../kv/decode-error.js';
 import { framesOf } from '../../replica/backup-frames.js';
 import type { CopiedCollection, StateCopy } from '../../replica/group-admin.js';
-import { copyOfOrdered } from '../../replica/groups/common/state-copy.js';
-import { atKnownLevel } from '../../replica/groups/ordered/group-level.js';
-import { KvStateMachine } from '../../state-machine/index.js';
-import type { CheckpointMark, CheckpointStore } from '../../storage/storage.js';
+import type { CheckpointStore } from '../../storage/storage.js';
 import { VERSION } from '../../version.js';
 import { readAhead, readBlob } from './blobs.js';
 import { recordsOf, type CatalogDocument, type CatalogVersion, type Chain, type Contents } from './contents.js';
 import type { Choice } from './coverage.js';
 import { decoded } from './objects.js';
+import { OrderedReplay, type ReplayedPartition } from './replayed-partition.js';
 import { firstNeeded } from './retention.js';
 import { batchesOf, isDamage, readSegment, segmentsBetween, type Block } from './segments.js';
 import type { ArchiveTarget } from './target.js';
@@ -36,59 +33,6 @@ export interface ReplayOptions {
 /** The memtables of all partitions, at which the largest is flushed. */
 const MEMTABLE_BYTES_MAX = 48 * 1024 * 1024;
 
-/** The state of one chain during a replay, in a store that may exceed memory. */
-export class ReplayedPartition {
-  readonly chain: Chain;
-  /** The last entry that was applied or passed. */
-  index: number;
-  /** True once the state is that of the wanted time. */
-  isDone = false;
-  /** The size of the batches since the last flush. */
-  #appliedBytes = 0;
-  readonly #store: CheckpointStore;
-  readonly #mark: CheckpointMark;
-  readonly #kv: KvStateMachine;
-
-  constructor(chain: Chain, store: CheckpointStore, mark: CheckpointMark) {
-    this.chain = chain;
-    this.index = chain.snapshotIndex;
-    this.#store = store;
-    this.#mark = mark;
-    this.#kv = atKnownLevel(this.#group, () => KvStateMachine.open(store, mark.meta));
-  }
-
-  get #group(): GroupId {
-    return this.chain.cursor.group as GroupId;
-  }
-
-  get memtableBytes(): number {
-    return this.#kv.heapBytes + this.#appliedBytes;
-  }
-
-  /** Applies the next batch. */
-  apply(payload: Uint8Array): void {
-    // Values are views of their batch, and a view of the segment would keep all of it in memory.
-    atKnownLevel(this.#group, () => this.#kv.applyBatch(new Uint8Array(payload), null));
-    this.#appliedBytes += payload.length;
-  }
-
-  /** Resolves to false if there was nothing to flush. */
-  async flush(): Promise<boolean> {
-    if (this.#appliedBytes === 0) return false;
-    const frozen = this.#kv.freeze();
-    await this.#store.write({ ...this.#mark, meta: frozen.meta }, frozen.changes(), frozen.dropped);
-    this.#kv.thaw();
-    this.#appliedBytes = 0;
-    return true;
-  }
-
-  /** The caller closes the copy. */
-  async copy(): Promise<StateCopy> {
-    await this.flush();
-    return copyOfOrdered(this.#store.openSnapshot(), this.#group);
-  }
-}
-
 export async function install(
   chain: Chain,
   { newStore, onProgress, target }: ReplayOptions,
@@ -104,7 +48,7 @@ export async function install(
     sink.abort();
     throw error;
   }
-  return new ReplayedPartition(chain, store, await sink.finish());
+  return new OrderedReplay(chain, store, await sink.finish());
 }
 
 /**
@@ -181,7 +125,7 @@ export async function applyBlock(
   await flushIfFull(all);
 }
 
-async function flushIfFull(all: readonly ReplayedPartition[]): Promise<void> {
+export async function flushIfFull(all: readonly ReplayedPartition[]): Promise<void> {
   while (all.reduce((sum, { memtableBytes }) => sum + memtableBytes, 0) > MEMTABLE_BYTES_MAX) {
     const largest = all.reduce((one, other) => (other.memtableBytes > one.memtableBytes ? other : one));
     if (!(await largest.flush())) return;

@@ -1,4 +1,5 @@
 import { Buffer } from 'node:buffer';
+import type { Author } from '../../../base/author.js';
 import type { Revision } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { BackupItem, BackupValue } from '../../../transfer/backup/format/items.js';
@@ -47,6 +48,7 @@ export function restoreItems(
 
 /** The writes of one request. The token of a write is the position of its item. */
 class FrameRestore implements WriteWaiter {
+  readonly author: Author | undefined;
   readonly #exchange: Exchange;
   readonly #keyspace: Keyspace;
   readonly #items: readonly BackupItem[];
@@ -60,6 +62,7 @@ class FrameRestore implements WriteWaiter {
   #failure: KvorumError | null = null;
 
   constructor(exchange: Exchange, keyspace: Keyspace, items: readonly BackupItem[], mode: RestoreMode) {
+    this.author = exchange.author;
     this.#exchange = exchange;
     this.#keyspace = keyspace;
     this.#items = items;

@@ -1,4 +1,5 @@
 import { createHash } from 'node:crypto';
+import type { Author } from '../../../base/author.js';
 import type { Revision } from '../../../base/brand.js';
 import { assertDefined } from '../../../base/assert.js';
 import type { Dot } from '../../../base/dot.js';
@@ -126,6 +127,7 @@ class Waiting {
 }
 
 class WriteResponder implements WriteWaiter {
+  readonly author: Author | undefined;
   readonly #exchange: Exchange;
   readonly #keyspace: Keyspace;
   readonly #key: KeyString;
@@ -142,6 +144,7 @@ class WriteResponder implements WriteWaiter {
     options: WriteOptions | undefined,
     answer: AnswerWrite,
   ) {
+    this.author = exchange.author;
     this.#exchange = exchange;
     this.#keyspace = keyspace;
     [this.#key = ''] = keysOfCommand(command);

@@ -1,4 +1,5 @@
 /** Forwards a client's request to the replica that has to serve it: the leader, or the `forwardTo` replica of `/kvs`. */
+import { CLIENT_NAME_HEADER } from '../../../base/author.js';
 import type { ReplicaId } from '../../../base/brand.js';
 import { systemClock } from '../../../base/clock.js';
 import { KvorumError } from '../../../base/errors/error.js';
@@ -22,6 +23,7 @@ const REQUEST_HEADERS = [
   'if-match',
   'if-none-match',
   'x-kvorum-client-id',
+  CLIENT_NAME_HEADER,
   'x-kvorum-seq',
   'x-kvorum-session',
   'x-kvorum-context',

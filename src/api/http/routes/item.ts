@@ -136,6 +136,7 @@ function putPlain(
     answerPut(exchange, key, created, revision, dot, [...revisionHeader(revision), ...tag]);
   };
   const waiter: WriteWaiter = {
+    author: exchange.author,
     onPut: (_token, created, revision, dot) => exchange.run(() => done(created, revision, dot)),
     onResult: (_token, result) =>
       exchange.run(() => {

@@ -245,6 +245,7 @@ function usedByDelete(values: ValuesOf<typeof DELETE_FIELDS>): Used {
 function deleteKeys(exchange: Exchange, keyspace: Keyspace, keys: readonly KeyString[]): Promise<CommandResult> {
   return new Promise((resolve, reject) => {
     const waiter: WriteWaiter = {
+      author: exchange.author,
       onPut: () => reject(new KvorumError('internal', 'A delete got the result of a put')),
       onResult: (_token, result: CommandResult) => {
         observeWrite(exchange, keyspace, keys[0] ?? '', result);

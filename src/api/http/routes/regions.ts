@@ -4,6 +4,7 @@ import { errorOfAll } from '../../../base/errors/partial.js';
 import type { Operation } from '../../../kv/types.js';
 import type { Keyspace, ReadOptions, Router } from '../../../replica/router.js';
 import { leaderlessControlOf } from '../../../replica/routing/keyspace-admin.js';
+import { submitted } from '../../resp/keyspace-promises.js';
 import { acknowledgedMembers, optionsOf } from '../operations/acknowledged.js';
 import type { Exchange } from '../exchange.js';
 import { converted, KEYSPACE, queryText, text } from '../schema/fields.js';
@@ -37,7 +38,9 @@ function replicate(exchange: Exchange, keyspace: Keyspace, entries: readonly Ope
     submit(exchange, keyspace, entries, null, ({ revision }) => answer(revision), options);
     return;
   }
-  const each = entries.map((operation) => written(keyspace, operation, options));
+  const each = entries.map((operation) =>
+    submitted(keyspace, { operations: [operation] }, options, exchange.author).then(({ revision }) => revision),
+  );
   exchange.later(Promise.allSettled(each), (outcomes) => {
     const refused = outcomes.flatMap((outcome) =>
       outcome.status === 'rejected' ? [outcome.reason as KvorumError] : [],
@@ -49,18 +52,6 @@ function replicate(exchange: Exchange, keyspace: Keyspace, entries: readonly Ope
       const detail = `${refused.length} of ${entries.length} writes are not known to be in every region: ${first.message}`;
       throw new KvorumError('outcome_unknown', detail, { cause: first });
     }
-  });
-}
-
-/** Submits one operation, and resolves to its revision. */
-function written(keyspace: Keyspace, operation: Operation, options: ReturnType<typeof optionsOf>): Promise<number> {
-  return new Promise((resolve, reject) => {
-    const waiter = {
-      onPut: (_token: number, _created: boolean, revision: number) => resolve(revision),
-      onResult: (_token: number, { revision }: { readonly revision: number }) => resolve(revision),
-      onError: (_token: number, error: KvorumError) => reject(error),
-    };
-    keyspace.submit({ operations: [operation] }, waiter, 0, options);
   });
 }
 

@@ -1,5 +1,6 @@
 /** Copies a key to another keyspace: a string at once, and a collection in chunks. */
 import { randomInt } from 'node:crypto';
+import type { Author } from '../../../base/author.js';
 import type { Revision } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { Scheduler } from '../../../base/scheduler.js';
@@ -24,6 +25,7 @@ import { commandOf } from './move-side.js';
 export const TRIES = 5;
 
 export interface Route {
+  readonly author?: Author | undefined;
   readonly router: Router;
   readonly scheduler: Scheduler;
   readonly from: Keyspace;
@@ -140,7 +142,7 @@ async function copyCollection(route: Route, write: Write): Promise<Copied> {
 /** COPY to another keyspace. */
 export async function copy(route: Route): Promise<number> {
   for (let tries = 0; tries < TRIES; tries++) {
-    const copied = await copyOnce(route, (command) => submitted(route.to, command));
+    const copied = await copyOnce(route, (command) => submitted(route.to, command, undefined, route.author));
     if (copied !== 'changed') return copied === null ? 0 : 1;
   }
   throw new KvorumError('busy', 'The key was changed each time before it could be copied');

@@ -1,5 +1,6 @@
 import { Buffer } from 'node:buffer';
 import { latin1ToBytes } from '../../../../native-like/bytes/index.js';
+import type { Author } from '../../../base/author.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
 import { isUnmet } from '../../../commands/private-calls.js';
@@ -52,6 +53,8 @@ export abstract class KeyMoveSide {
   readonly record: string;
   /** The name under which the value is stored. */
   readonly value: string;
+  /** The client of the MOVE; absent if a sweep finishes it. */
+  author: Author | undefined;
 
   protected constructor(
     router: Router,
@@ -86,7 +89,7 @@ export abstract class KeyMoveSide {
   }
 
   submit(command: Command): Promise<CommandResult> {
-    return submitted(this.keyspace, command);
+    return submitted(this.keyspace, command, undefined, this.author);
   }
 
   /** Runs the calls in one log entry. Resolves to false if a guard or the condition of a call is not met. */

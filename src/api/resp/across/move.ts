@@ -120,6 +120,7 @@ export async function move(route: Route): Promise<number> {
   for (let tries = 0; tries < TRIES; tries++) {
     const attempt: KeyMove = { id: loadIdOf(router), key, from: from.name, to: to.name, droppable };
     const [source, destination] = [new PrivateSide(router, from, attempt), new PrivateSide(router, to, attempt)];
+    source.author = destination.author = route.author;
     const taken = await take(route, source, destination);
     if (taken === 'changed') continue;
     if (taken === 'stayed') return 0;

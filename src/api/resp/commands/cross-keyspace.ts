@@ -98,6 +98,7 @@ function across(
       target,
       replaces,
       consistency,
+      author: client.author,
       checkRights: () => checkRightsKept(client),
     }),
   );

@@ -161,6 +161,10 @@ export class RuntimeKeyspaces implements SystemControl {
     return this.#options.group.isFollowed;
   }
 
+  get isArchived(): boolean {
+    return this.#options.group.isArchived;
+  }
+
   get drops(): SystemControl['drops'] {
     return this.#options.group.drops;
   }

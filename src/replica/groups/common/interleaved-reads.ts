@@ -2,7 +2,7 @@ import { assert } from '../../../base/assert.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { KvReader } from '../../../kv/types.js';
 import type { ReadWaiter } from '../../router.js';
-import { closedGroup } from './reads.js';
+import { closedGroup, answerRead } from './reads.js';
 
 /**
  * Reads that stand between the writes of one batch: each sees the writes before it and none after it.
@@ -47,7 +47,7 @@ export class InterleavedReads {
     while (this.#positions[this.#served] === applied) {
       const at = this.#served++;
       if (reader.closed === 2) this.#waiters[at]?.onError(this.#tokens[at] ?? 0, closedGroup());
-      else this.#waiters[at]?.onReadable(this.#tokens[at] ?? 0, reader);
+      else answerRead(this.#waiters[at] as ReadWaiter, this.#tokens[at] ?? 0, reader);
     }
     return this.#served - from;
   }

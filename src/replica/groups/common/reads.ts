@@ -52,7 +52,7 @@ export abstract class Reads {
   protected serveNow(waiter: ReadWaiter, token: number, reader: KvReader): void {
     if (reader.closed === 2) return this.refuse(waiter, token, closedGroup());
     this.#stats.readsServed++;
-    waiter.onReadable(token, reader);
+    answerRead(waiter, token, reader);
   }
 
   protected serve(batch: ReadRequests, reader: KvReader): void {
@@ -60,7 +60,7 @@ export abstract class Reads {
     const { tokens, waiters } = batch;
     this.#count -= waiters.length;
     this.#stats.readsServed += waiters.length;
-    for (let at = 0; at < waiters.length; at++) waiters[at]?.onReadable(tokens[at] ?? 0, reader);
+    for (let at = 0; at < waiters.length; at++) answerRead(waiters[at] as ReadWaiter, tokens[at] ?? 0, reader);
   }
 
   /** Serves the first reads of a batch, until `isOver` holds after one of them. Returns how many it has answered. */
@@ -74,7 +74,7 @@ export abstract class Reads {
     while (at < waiters.length && (at === 0 || !isOver(at))) {
       this.#count--;
       this.#stats.readsServed++;
-      waiters[at]?.onReadable(tokens[at] ?? 0, reader);
+      answerRead(waiters[at] as ReadWaiter, tokens[at] ?? 0, reader);
       at++;
     }
     return at;
@@ -85,6 +85,12 @@ export abstract class Reads {
     this.#stats.readsRefused += waiters.length;
     for (let at = 0; at < waiters.length; at++) waiters[at]?.onError(tokens[at] ?? 0, error);
   }
+}
+
+/** Serves a read, unless a rewind has closed the group. */
+export function answerRead(waiter: ReadWaiter, token: number, reader: KvReader): void {
+  if (reader.isRewinding === true && waiter.passesRewind !== true) waiter.onError(token, new KvorumError('rewinding'));
+  else waiter.onReadable(token, reader);
 }
 
 /** The error for a request to a group that a split has closed. The request had no effect. */

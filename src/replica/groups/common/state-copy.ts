@@ -1,7 +1,7 @@
 import { assertDefined } from '../../../base/assert.js';
 import type { GroupId } from '../../../base/brand.js';
-import type { CollectionChunk } from '../../../kv/collections/chunk.js';
 import { chunksOf } from '../../../kv/collections/chunk-copy.js';
+import type { Collection } from '../../../kv/collections/collection.js';
 import { collectionIn } from '../../../kv/collections/open-collection.js';
 import { isTombstone, versionsOf, type DottedItem } from '../../../kv/dotted/item.js';
 import { decodeDottedMeta } from '../../../kv/dotted/meta.js';
@@ -9,14 +9,14 @@ import { Origins } from '../../../kv/dotted/origins.js';
 import { itemRecords } from '../../../kv/dotted/records.js';
 import { LOCK_MARK_LEVEL } from '../../../kv/feature-level.js';
 import { holdsLock, prolonged } from '../../../kv/locks.js';
-import { IMPORT_MODE, recordOf } from '../../../kv/private-records.js';
+import { IMPORT_MODE, privateItem, REWIND, rewindStateOf } from '../../../kv/private-records.js';
 import { decodeItem, decodeMeta, PREFIX } from '../../../kv/records.js';
-import type { KeyString } from '../../../kv/types.js';
+import type { KeyString, Item } from '../../../kv/types.js';
 import type { BackupItem } from '../../../transfer/backup/format/items.js';
 import { SnapshotChunkReader } from '../../../storage/checkpoint/snapshot-chunks.js';
 import type { SnapshotSource } from '../../../storage/storage.js';
 import { copyOfMerged } from './merged-copy.js';
-import type { CopiedCollection, StateCopy } from '../../group-admin.js';
+import type { CopiedKey, StateCopy } from '../../group-admin.js';
 import { movingKeysIn } from './moving-keys.js';
 
 const EMPTY: Omit<StateCopy, 'history'> = {
@@ -26,9 +26,16 @@ const EMPTY: Omit<StateCopy, 'history'> = {
   close: () => undefined,
 };
 
-type Copied = BackupItem | CopiedCollection;
-type Decode = (key: KeyString, record: Uint8Array) => Copied | null;
+type Decode = (key: KeyString, record: Uint8Array) => CopiedKey | null;
 type CopyFacts = Pick<StateCopy, 'history' | 'keys' | 'revision'>;
+
+/** A key of a group with a leader. `unmarked` is as in `holdsLock`, and `open` opens the key if it is a collection. */
+export function copiedKey(key: KeyString, item: Item, unmarked: number, open: () => Collection): CopiedKey {
+  const { end, expiresAtMs = null, modRevision: revision, source, start, type } = item;
+  if (type !== undefined) return { key, revision, type, expiresAtMs, chunks: () => chunksOf(open, expiresAtMs) };
+  const value = { source, start, end, expiresAtMs };
+  return { key, revision, values: [holdsLock(key, item, unmarked) ? { ...value, isLock: true } : value] };
+}
 
 export function copyOfOrdered(source: SnapshotSource | null, group: GroupId): StateCopy {
   // The history ignores the suffix that a moved partition has on each replica (`….2/0`). A recreated keyspace has other
@@ -40,14 +47,9 @@ export function copyOfOrdered(source: SnapshotSource | null, group: GroupId): St
   const { downtimeMs = 0, level = 0, revision, size, unmarkedRevision = 0 } = decodeMeta(source.mark.meta);
   const unmarked = level >= LOCK_MARK_LEVEL ? unmarkedRevision : Number.POSITIVE_INFINITY;
   const base = assertDefined(source.reader, 'a snapshot of pairs has a reader');
-  const decode = (key: KeyString, record: Uint8Array): Copied => {
+  const decode = (key: KeyString, record: Uint8Array): CopiedKey => {
     const item = prolonged(decodeItem(key, record), downtimeMs);
-    const { end, expiresAtMs = null, modRevision, source: bytes, start, type } = item;
-    const isLock = holdsLock(key, item, unmarked);
-    const value = { source: bytes, start, end, expiresAtMs };
-    if (type === undefined) return { key, revision: modRevision, values: [isLock ? { ...value, isLock } : value] };
-    const chunks = (): Iterable<CollectionChunk> => chunksOf(() => collectionIn(base, key, item), expiresAtMs);
-    return { key, revision: modRevision, type, expiresAtMs, chunks };
+    return copiedKey(key, item, unmarked, () => collectionIn(base, key, item));
   };
   const moving: StateCopy['moving'] = () =>
     movingKeysIn(base).map(([facts, record]) => ({
@@ -59,7 +61,13 @@ export function copyOfOrdered(source: SnapshotSource | null, group: GroupId): St
       }),
     }));
   const copy = new RecordCopy(source, { revision, keys: size, history }, PREFIX.data, decode);
-  return Object.assign(copy, { moving, isImporting: base.has(PREFIX.element + recordOf(IMPORT_MODE)) });
+  const elements = { get: (record: string) => base.get(PREFIX.element + record) ?? null };
+  const isImporting = privateItem(elements, IMPORT_MODE) !== null;
+  return Object.assign(copy, {
+    moving,
+    isImporting,
+    isRewinding: rewindStateOf(privateItem(elements, REWIND)).isClosed,
+  });
 }
 
 /**
@@ -105,10 +113,10 @@ class RecordCopy implements StateCopy {
     this.#decode = decode;
   }
 
-  next(maxBytes: number): readonly Copied[] | null {
+  next(maxBytes: number): readonly CopiedKey[] | null {
     const chunk = this.#isPast ? null : this.#source.next(maxBytes);
     if (chunk === null) return null;
-    const items: Copied[] = [];
+    const items: CopiedKey[] = [];
     this.#reader.read(chunk, (key, record) => {
       if (key.startsWith(this.#prefix)) {
         const item = this.#decode(key.slice(this.#prefix.length), record);

@@ -221,6 +221,7 @@ export abstract class Writes implements ResultSink {
   #enqueued(waiter: WriteWaiter, token: number, level: Level = 'one', seenCounter = 0): void {
     if (this.#levels === null && !isLocal(level)) this.#levels = this.#tokens.map(() => 'one');
     this.#levels?.push(level);
+    this.#builder.addAuthor(waiter.author);
     this.#waiters.push(waiter);
     this.#tokens.push(token);
     if (seenCounter > this.#seenCounter) this.#seenCounter = seenCounter;
@@ -281,6 +282,7 @@ export abstract class Writes implements ResultSink {
     const { clock, compressor } = this.#options;
     const nowMs = clock.monotonicMs();
     const tag = this.tagOf(this.#nextId);
+    this.#builder.endAuthors();
     if (tag !== null) this.#builder.addTag(tag);
     const payload = this.#builder.take(this.isTimed);
     const needsLeader = this.takeNeedsLeader();

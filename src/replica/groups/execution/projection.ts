@@ -3,6 +3,7 @@ import type { Revision } from '../../../base/brand.js';
 import type { BudgetLimits } from '../../../commands/budget.js';
 import { stageCalls, type CallOptions, type ScriptContext, type StagedCalls } from '../../../commands/execute.js';
 import { ELEMENT_CHANGE_BYTES } from '../../../commands/metered-elements.js';
+import { passesRewind } from '../../../commands/revert-calls.js';
 import { LEADER_EVENTS_MAX, type StagedTransaction } from '../../../commands/transaction.js';
 import { BatchReader } from '../../../kv/batch-reader.js';
 import { recordOf, type ElementReader } from '../../../kv/collections/elements.js';
@@ -12,8 +13,18 @@ import type { DecodedCommand } from '../../../kv/command-decoder.js';
 import { CommandFailure, contained } from '../../../kv/containment.js';
 import { areRenewals, joinsQueue, prolonged, renewed } from '../../../kv/locks.js';
 import { CHANGE_BYTES, Overlay, PROGRESS_CHANGES } from '../../../kv/overlay.js';
-import { IMPORT_MODE, privateItem } from '../../../kv/private-records.js';
-import type { Calls, Guard, Item, KeyString, Operation, Renewal, ScanOptions, ScanPage } from '../../../kv/types.js';
+import { IMPORT_MODE, privateItem, REWIND, rewindStateOf } from '../../../kv/private-records.js';
+import type {
+  Calls,
+  Guard,
+  Item,
+  KeyString,
+  Operation,
+  Renewal,
+  ScanOptions,
+  ScanPage,
+  Command,
+} from '../../../kv/types.js';
 import { isMet, stageOperations } from '../../../state-machine/operations.js';
 import type { ProjectionBase } from '../../../state-machine/state-machine.js';
 
@@ -36,11 +47,13 @@ interface Layer {
   registers: boolean;
   /** Whether the group is in import mode after the entry. */
   isImporting: boolean;
+  /** Whether a rewind has closed the group after the entry. */
+  isRewinding: boolean;
   /** The memory that the layer and its entry hold. */
   bytes: number;
 }
 
-function emptyLayer(timeMs: number, downtimeMs = 0, isImporting = false): Layer {
+function emptyLayer(timeMs: number, downtimeMs = 0, isImporting = false, isRewinding = false): Layer {
   const index = Number.POSITIVE_INFINITY;
   return {
     index,
@@ -52,6 +65,7 @@ function emptyLayer(timeMs: number, downtimeMs = 0, isImporting = false): Layer 
     downtimeMs,
     registers: false,
     isImporting,
+    isRewinding,
     bytes: 0,
   };
 }
@@ -113,6 +127,11 @@ export class Projection {
     return this.#applied.closed !== 0;
   }
 
+  /** False if the state machine will refuse the command, because of a split or a rewind. */
+  admits(command: Pick<Command, 'calls' | 'operations'>): boolean {
+    return !this.isClosed && (!this.#top.isRewinding || passesRewind(command));
+  }
+
   /** Drops the layers of applied entries. */
   dropUpTo(index: number): void {
     const layers = this.#layers;
@@ -135,12 +154,12 @@ export class Projection {
 
   /** Starts the layer of an entry with the time `entryMs`. The time passes as in KvState. */
   begin(entryMs: number, leadMs = 0): void {
-    const { downtimeMs, isImporting, timeMs: beforeMs } = this.#layers.at(-1) ?? this.#applied;
+    const { downtimeMs, isImporting, isRewinding, timeMs: beforeMs } = this.#layers.at(-1) ?? this.#applied;
     const timeMs = beforeMs === 0 || this.isClosed ? beforeMs : Math.max(beforeMs, entryMs);
     renewSlabs();
     this.entryMs = entryMs;
     this.leadMs = leadMs;
-    this.#top = emptyLayer(timeMs, downtimeMs, isImporting);
+    this.#top = emptyLayer(timeMs, downtimeMs, isImporting, isRewinding);
     this.#layers.push(this.#top);
   }
 
@@ -156,7 +175,7 @@ export class Projection {
   }
 
   #put(source: Uint8Array, { keyEnd, keyStart, valueEnd, valueStart }: BatchReader): void {
-    if (this.isClosed) return;
+    if (this.isClosed || this.#top.isRewinding) return;
     const key = latin1Slice(source, keyStart, keyEnd);
     const modRevision = ++this.revision as Revision;
     const before = this.find(key);
@@ -177,6 +196,7 @@ export class Projection {
     if (this.isClosed) return true;
     const { calls, downtimeMs, guards, operations, otherwise = [] } = command;
     if (downtimeMs !== undefined) return this.#addDowntime(downtimeMs);
+    if (!this.admits(command)) return true;
     if (joinsQueue(operations)) return false;
     this.#top.registers ||= operations[0]?.op === 'put' && operations[0].lease === 'registered';
     if (areRenewals(operations)) return this.#addRenewals(operations);
@@ -283,6 +303,7 @@ export class Projection {
           (before === undefined ? ELEMENT_CHANGE_BYTES : 0) + Math.max(0, (value?.length ?? 0) - (before?.length ?? 0));
       });
     if (privateChanges.includes(IMPORT_MODE)) top.isImporting = privateItem(this.elements, IMPORT_MODE) !== null;
+    if (privateChanges.includes(REWIND)) top.isRewinding = rewindStateOf(privateItem(this.elements, REWIND)).isClosed;
     top.sizeDelta += sizeDelta;
     this.revision++;
     this.hold(bytes);

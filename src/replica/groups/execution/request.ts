@@ -3,6 +3,8 @@
  * log: the leader appends the effects of its commands.
  */
 import { varintSize, writeVarint } from '../../../../native-like/bytes/index.js';
+import type { Author } from '../../../base/author.js';
+import { AuthorReader } from '../../../kv/batch-authors.js';
 import { BatchReader } from '../../../kv/batch-reader.js';
 import { hasTime, TIME_BYTES } from '../../../kv/batch-time.js';
 import { ByteReader } from '../../../kv/byte-reader.js';
@@ -25,6 +27,7 @@ export interface RequestCommand {
   readonly end: number;
   /** True if the proposer serves a read between this command and the next one. */
   readonly precedesRead: boolean;
+  readonly author: Author | undefined;
 }
 
 export interface ExecutionRequest {
@@ -161,21 +164,23 @@ function readCommands(
 ): RequestCommand[] {
   const commands: RequestCommand[] = [];
   const sources = new Map<string, Uint8Array>();
+  const authors = new AuthorReader(reader.source);
   let hasOversized = false;
   while (reader.next() !== 'end') {
     const { commandEnd: end, commandStart: start } = reader;
     const precedesRead = readsAt.size > 0 && readsAt.has(commands.length + 1);
+    const author = authors.next();
     // A field has at least two bytes. Later calls may lack a source that only an oversized command carries.
     const counts: ReturnType<typeof countCalls> | null =
       hasOversized || end - start > 2 * fieldsMax ? countCalls(reader.source, start, end) : null;
     hasOversized ||= counts !== null && counts.fields > fieldsMax;
     if (hasOversized && counts !== null && counts.calls > 0) {
-      commands.push({ command: { level: reader.level(), callCount: counts.calls }, start, end, precedesRead });
+      commands.push({ command: { level: reader.level(), callCount: counts.calls }, start, end, precedesRead, author });
       continue;
     }
     const command = reader.decode(onProgress);
     restoreSources(command.calls, sources);
-    commands.push({ command, start, end, precedesRead });
+    commands.push({ command, start, end, precedesRead, author });
   }
   return commands;
 }

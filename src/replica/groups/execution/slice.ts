@@ -1,3 +1,4 @@
+import type { Author } from '../../../base/author.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { BudgetExceeded, heapReason, limitsOf, type BudgetLimits } from '../../../commands/budget.js';
 import { withCurrentCode } from '../../../commands/function-calls.js';
@@ -5,6 +6,7 @@ import { NO_LIBRARIES, type Libraries } from '../../../commands/libraries.js';
 import { isLight } from '../../../commands/light.js';
 import { sizeOfReply } from '../../../commands/reply-limit.js';
 import type { Reply } from '../../../commands/types.js';
+import { AuthorRuns } from '../../../kv/batch-authors.js';
 import type { ByteWriter } from '../../../kv/byte-writer.js';
 import type { DecodedCommand } from '../../../kv/command-decoder.js';
 import { writeCommand } from '../../../kv/command-encoder.js';
@@ -67,6 +69,8 @@ export class Slice {
   readonly #libraries: () => Libraries;
   readonly #context: ScriptContext | undefined;
   readonly #logsMessages: boolean;
+  readonly #authors = new AuthorRuns();
+  #author: Author | undefined;
 
   /** The commands of the entry are encoded into `writer`, which is complete after `end`. */
   constructor(
@@ -91,14 +95,23 @@ export class Slice {
 
   /** Executes a command with calls, or copies any other. Returns false if the entries ahead must be applied first. */
   add(command: RequestCommand, source: Uint8Array): boolean {
+    // An undo needs the state between the writes of two authors, which a change set would not keep.
+    if (command.author !== this.#author) this.#flush();
+    this.#author = command.author;
     const isAdded = this.#add(command, source);
+    if (isAdded) this.#authors.add(command.author);
     // A change set is applied at once, so a read in its middle would see the writes behind it.
-    if (command.precedesRead) this.end();
+    if (command.precedesRead) this.#flush();
     return isAdded;
   }
 
-  /** Writes the effects that are pending. */
+  /** Writes the effects that are pending, and the authors. */
   end(): void {
+    this.#flush();
+    this.#authors.writeTo(this.#writer);
+  }
+
+  #flush(): void {
     this.#effects.flush(this.#projection.usesTime);
   }
 
@@ -108,7 +121,7 @@ export class Slice {
       return true;
     }
     if (needsLeader(command.calls)) return this.#execute(command, command.calls);
-    this.end();
+    this.#flush();
     this.#writer.head(BATCH.commands, end - start);
     this.#writer.bytes(source, start, end);
     this.isPredicted = this.#projection.addCommand(command);
@@ -123,7 +136,7 @@ export class Slice {
     const guards = areUnwritten ? given : given?.slice(0, 1).flatMap(contradictionOf);
     const held = projection.holds(guards);
     if (held === null) return false;
-    if (held && !projection.isClosed) {
+    if (held && projection.admits({ operations: [], calls })) {
       this.answers.push(this.#run(calls));
       return true;
     }
@@ -167,7 +180,7 @@ export class Slice {
   }
 
   #write(command: Command): void {
-    this.end();
+    this.#flush();
     writeCommand(this.#writer, command, true, this.#projection.onProgress);
   }
 

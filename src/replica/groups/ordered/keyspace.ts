@@ -182,7 +182,11 @@ export abstract class OrderedKeyspace extends GroupKeyspace {
   /** Resolves when the member has applied every write that was acknowledged before the call. */
   #passBarrier(): Promise<void> {
     return new Promise((resolve, reject) => {
-      const waiter: ReadWaiter = { onReadable: () => resolve(), onError: (_token, error) => reject(error) };
+      const waiter: ReadWaiter = {
+        passesRewind: true,
+        onReadable: () => resolve(),
+        onError: (_token, error) => reject(error),
+      };
       if (this.can.writeQuorum) this.read('bounded', waiter, 0, { here: true });
       else this.read('linearizable', waiter, 0);
     });

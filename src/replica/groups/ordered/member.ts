@@ -710,7 +710,10 @@ export abstract class OrderedMember<Event, Effects extends OrderedEffects, Extra
 
   /** Opens an immutable copy of the applied state, for a backup. */
   async copy(): Promise<StateCopy> {
-    return copyOfOrdered(await this.transfers.copy(this.#options.store), this.group);
+    const copy = copyOfOrdered(await this.transfers.copy(this.#options.store), this.group);
+    if (copy.isRewinding !== true) return copy;
+    copy.close();
+    throw new KvorumError('rewinding');
   }
 
   #onInstalled(mark: CheckpointMark, chunk: ReceivedChunk): void {

@@ -168,7 +168,7 @@ export class MemberParts<Extra extends object> {
 
   /** Calls back after a linearizable read at the leader, unless that fails. */
   readonly #confirm = (onReadable: () => void): void =>
-    this.#member.reads.strong({ onReadable, onError: () => undefined }, 0);
+    this.#member.reads.strong({ passesRewind: true, onReadable, onError: () => undefined }, 0);
 
   #isAwaited(index: LogIndex): boolean {
     const holders = this.#hooks.holders();

@@ -78,6 +78,7 @@ export class WriteLevels {
     const deadlineMs = clock.monotonicMs() + requestTimeoutMs;
     const write = { level, need, required, scope, deadlineMs, onAcknowledged };
     return {
+      author: waiter.author,
       needsMember: true,
       onPut: (token, created, revision) => {
         this.#onCommitted(

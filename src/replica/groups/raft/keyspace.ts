@@ -2,6 +2,7 @@ import { parseGroupId, type LogIndex, type ReplicaId, type Revision } from '../.
 import { KvorumError } from '../../../base/errors/error.js';
 import type { Scheduler } from '../../../base/scheduler.js';
 import type { KvReader } from '../../../kv/types.js';
+import { answerRead } from '../common/reads.js';
 import type { RaftMember } from './member.js';
 import { membershipStatusOf } from './membership-effect.js';
 import type {
@@ -80,14 +81,14 @@ export class RaftKeyspace extends OrderedKeyspace {
     const waiting = sessions.whenApplied(options, this.#member, then, (error) => waiter.onError(token, error));
     if (waiting === null) return;
     const confirmed = (): void => sessions.confirmed(waiting, this.#member);
-    reads.read({ onReadable: confirmed, onError: () => undefined }, 0, false);
+    reads.read({ passesRewind: true, onReadable: confirmed, onError: () => undefined }, 0, false);
   }
 
   /** Serves a stale read. Before the bootstrap it fails, because the empty state must not look like an absent key. */
   #readStale(waiter: ReadWaiter, token: number): void {
     if (this.#member.membershipStatus === 'unknown')
       waiter.onError(token, new KvorumError('starting', 'The cluster is still bootstrapping'));
-    else waiter.onReadable(token, this.#member.reader);
+    else answerRead(waiter, token, this.#member.reader);
   }
 
   protected notMember(): KvorumError | null {

@@ -105,7 +105,7 @@ export class SemisyncKeyspace extends OrderedKeyspace {
     if (waiting === null) return;
     const confirmed = (): void =>
       sessions.confirmed(waiting, { revision: this.#member.revision, epoch: this.#member.appliedTerm });
-    reads.strong({ onReadable: confirmed, onError: () => undefined }, 0);
+    reads.strong({ passesRewind: true, onReadable: confirmed, onError: () => undefined }, 0);
   }
 
   /**

@@ -1,3 +1,4 @@
+import type { Author } from '../../../base/author.js';
 import { groupLabel, type GroupId, type ReplicaId, type Revision } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
 import type { Dot } from '../../../base/dot.js';
@@ -11,6 +12,7 @@ import { encodeReplies } from '../../../commands/reply-codec.js';
 import { ALL_CALLS } from '../../../commands/table.js';
 import type { Reply } from '../../../commands/types.js';
 import type { ClientMessage } from '../../../engines/messages.js';
+import { AuthorReader } from '../../../kv/batch-authors.js';
 import { asCommand, BatchReader } from '../../../kv/batch-reader.js';
 import { ReportingWriter } from '../../../kv/byte-writer.js';
 import { countCalls } from '../../../kv/command-decoder.js';
@@ -272,6 +274,7 @@ function write(host: ReceiverHost, keyspace: Keyspace, request: ForwardedWrite, 
   const reader = new BatchReader(batch);
   const form = reader.next();
   if (form === 'end') throw new DecodeError('no command');
+  if (reader.at < reader.source.length) answer.author = new AuthorReader(reader.source).next();
   const withMembers: WriteOptions = countsMembers ? { ...options, onAcknowledged: answer.onAcknowledged } : options;
   if (form === 'put') {
     const { keyEnd, keyStart, source, valueEnd, valueStart } = reader;
@@ -330,6 +333,7 @@ function requireEnd(reader: BatchReader): null {
 class AnswerSender implements WriteWaiter {
   readonly group: GroupId;
   keyspace: Keyspace | null = null;
+  author: Author | undefined;
   readonly #host: Pick<ReceiverHost, 'backlog' | 'keepAlive' | 'publish'>;
   readonly #send: (body: Uint8Array) => void;
   #acknowledged: Acknowledged | undefined;

@@ -186,6 +186,8 @@ export class RemotePartition implements Keyspace {
 
   /** Forwards the command in the batch builder. */
   #write(waiter: WriteWaiter, token: number, options: WriteOptions | undefined): void {
+    this.#builder.addAuthor(waiter.author);
+    this.#builder.endAuthors();
     const body = this.#takeRequest(options);
     const error = this.#options.refusal?.() ?? this.#options.writeRefusal?.() ?? tooLarge(body);
     if (error !== null) return waiter.onError(token, error);

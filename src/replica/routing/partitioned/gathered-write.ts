@@ -1,3 +1,4 @@
+import type { Author } from '../../../base/author.js';
 import type { Revision, Term } from '../../../base/brand.js';
 import type { Dot } from '../../../base/dot.js';
 import { KvorumError } from '../../../base/errors/error.js';
@@ -13,6 +14,7 @@ import type { CommandPart } from './command-parts.js';
  * token.
  */
 export class GatheredWrite implements WriteWaiter {
+  readonly author: Author | undefined;
   readonly #parts: readonly CommandPart[];
   readonly #waiter: WriteWaiter;
   readonly #token: number;
@@ -30,6 +32,7 @@ export class GatheredWrite implements WriteWaiter {
     token: number,
     epochOf: (partition: number) => Term | undefined,
   ) {
+    this.author = waiter.author;
     this.#parts = parts;
     this.#epochOf = epochOf;
     this.#waiter = waiter;

@@ -405,6 +405,7 @@ export class GroupRoute implements PartitionKeyspace {
   #forwardWrite(command: Command, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
     if (!this.isUnderRepair) return this.remote.submit(command, waiter, token, options);
     const observing: WriteWaiter = {
+      author: waiter.author,
       onPut: (...answer) => waiter.onPut(...answer),
       onResult: (...answer) => waiter.onResult(...answer),
       onError: (_token, error) => waiter.onError(token, this.#onForwardError(error)),

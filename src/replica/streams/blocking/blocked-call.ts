@@ -1,4 +1,5 @@
 import { assertDefined, InvariantViolation } from '../../../base/assert.js';
+import type { Author } from '../../../base/author.js';
 import type { ErrorCode } from '../../../base/errors/catalogue.js';
 import type { KvorumError } from '../../../base/errors/error.js';
 import { pinHiddenClass } from '../../../base/hidden-class.js';
@@ -29,6 +30,7 @@ const TRANSIENT: ReadonlySet<ErrorCode> = new Set([
   'unconfirmed',
   'read_timeout',
   'starting',
+  'rewinding',
   'busy',
 ]);
 
@@ -49,6 +51,7 @@ export type Outcome =
 export const TIMED_OUT: Outcome = { kind: 'reply', reply: NULL_ARRAY };
 
 export interface BlockingRequest {
+  readonly author?: Author | undefined;
   readonly keyspace: Keyspace;
   readonly spec: CallSpec;
   /** The arguments, which must not change while the call lasts. */
@@ -346,6 +349,7 @@ export class BlockedCall implements Queued {
 
   #writeWaiter(step: number, onReply: (reply: Reply) => void): WriteWaiter {
     return {
+      author: this.request.author,
       patienceMs: this.#host.runtime.cutOffMs,
       onPut: () => {
         throw new InvariantViolation('a call is answered with a result');

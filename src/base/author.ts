@@ -1,0 +1,45 @@
+/**
+ * The author of a write, as the log stores it while the cluster has an archive: the user, the client's name and its
+ * address, separated by line feeds, which none of them can contain. A client with a name has no address here.
+ */
+export type Author = string;
+
+/** The authors of the cluster's own deletions. No client's author lacks the separators. */
+export const EXPIRY: Author = 'expiry';
+export const EVICTION: Author = 'eviction';
+
+/** The header with which an HTTP client names itself, as CLIENT SETNAME does. */
+export const CLIENT_NAME_HEADER = 'x-kvorum-client-name';
+
+/** Redis does not bound a client's name, and every batch repeats it. */
+const NAME_CHARACTERS_MAX = 128;
+
+export interface AuthorParts {
+  readonly user: string | null;
+  readonly client: string | null;
+  readonly address: string | null;
+}
+
+export function authorOf(user: string | null, client: string, address: string): Author {
+  return `${user ?? ''}\n${client.slice(0, NAME_CHARACTERS_MAX)}\n${client === '' ? address : ''}`;
+}
+
+/** Expiry and eviction stand as the name of a client without a user. */
+export function partsOf(author: Author | null): AuthorParts {
+  if (author === EXPIRY || author === EVICTION) return { user: null, client: author, address: null };
+  const [user, client, address] = author?.split('\n') ?? [];
+  return { user: user || null, client: client || null, address: address || null };
+}
+
+/** An address without its port, and without the brackets of IPv6. HTTP clients have neither. */
+export function hostOfAuthor(address: string): string {
+  return /^\[(.*)\]:\d+$/.exec(address)?.[1] ?? /^([^:]*):\d+$/.exec(address)?.[1] ?? address;
+}
+
+/** Whether `name` is the author's user, its client's name, or its address with or without the port. */
+export function isAuthorNamed(author: Author | null, name: string): boolean {
+  const { address, client, user } = partsOf(author);
+  if (name === user || name.slice(0, NAME_CHARACTERS_MAX) === client) return true;
+  // A listener on both IP versions sees an IPv4 client under a mapped address.
+  return address !== null && [address, hostOfAuthor(address).replace(/^::ffff:(?=\d+\.)/, '')].includes(name);
+}
