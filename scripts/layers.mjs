@@ -29,6 +29,7 @@ const ROWS = [
   { 'replica/streams/': { never: ['replica/control/'] }, 'replica/loop/': {} },
   { 'client/': {} },
   { 'observe/': {}, 'transfer/import/applier/': {}, 'transfer/archive/*': { never: ['client/'] } },
+  { 'transfer/revert/*': { never: ['client/'] } },
   { 'api/': {} },
   { 'host/': {}, 'transfer/': {} },
   {
@@ -45,6 +46,7 @@ const ROWS = [
       never: ['client/', 'observe/', 'api/', 'host/', 'lab/workload/'],
       except: [
         'api/archive-source.',
+        'api/revert-',
         'api/http/admin/promote.',
         'api/resp/across/move-pause.',
         'api/resp/across/sweeper.',

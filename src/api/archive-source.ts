@@ -73,6 +73,8 @@ async function catalogOf(router: Router): Promise<Catalog> {
     settings: settingsOf(router, isCurrent),
     drops: router.system?.drops ?? [],
     librariesRevision: router.system?.functions.known.revision ?? 0,
+    rewind: router.system?.rewind ?? undefined,
+    hurryUntilMs: router.system?.hurryUntilMs,
   };
 }
 

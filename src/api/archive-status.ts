@@ -2,6 +2,7 @@
 import { visible } from '../base/visible.js';
 import type { Warning } from '../observe/warnings.js';
 import type { Router } from '../replica/router.js';
+import { unfinishedText } from '../transfer/revert/rewind-text.js';
 import { archivesOf, type ArchiveRecord } from './archive-records.js';
 
 /** Four times the interval at which an idle archiver advances. The alert KvorumArchiveBehind has the same bound. */
@@ -65,6 +66,11 @@ function detailOf(
   // The error comes first, since it may name a safer remedy, such as a missing mount.
   const error = trouble === null ? '' : `The archiver's last error: ${trouble}. `;
   return visible(`${target} ${state}. ${error}${advice}`);
+}
+
+export function rewindWarnings({ system }: Router): readonly Warning[] {
+  const { rewind = null } = system ?? {};
+  return rewind?.endedMs === null ? [{ name: 'rewind_unfinished', detail: unfinishedText(rewind) }] : [];
 }
 
 export function archiveWarnings(router: Router): readonly Warning[] {

@@ -60,6 +60,7 @@ const COMMANDS: Readonly<Record<string, CommandEntry>> = {
   lock: { group: 'Data:', load: async () => (await import('./commands/lock.js')).lockCommand() },
   backup: { group: 'Data:', load: async () => (await import('./commands/backup.js')).backupCommand() },
   restore: { group: 'Data:', load: async () => (await import('./commands/restore.js')).restoreCommand() },
+  undo: { group: 'Data:', load: async () => (await import('./commands/undo.js')).undoCommand() },
   archive: { group: 'Data:', load: async () => (await import('./commands/archive.js')).archiveCommand() },
   mirror: { group: 'Data:', load: async () => (await import('./commands/mirror.js')).mirrorCommand() },
   import: { group: 'Data:', load: async () => (await import('./commands/import.js')).importCommand() },

@@ -2,7 +2,7 @@
 import type { Meter } from '../kv/collections/meter.js';
 import { DOUBLE_DIGITS, parseInt64 } from '../kv/integer.js';
 import { recentString } from '../kv/recent-strings.js';
-import type { Item, KeyString } from '../kv/types.js';
+import type { KeyString, ValueRef } from '../kv/types.js';
 
 const NUL = '\0';
 /** An upper bound for the length of an option name. */
@@ -135,7 +135,7 @@ export function looseDoubleOf(argument: Uint8Array | undefined): number | null {
 }
 
 /** A view of the item's value; empty for a missing key. */
-export function valueOf(item: Item | null): Uint8Array {
+export function valueOf(item: ValueRef | null): Uint8Array {
   if (item === null) return EMPTY;
   const { end, source, start } = item;
   return start === 0 && end === source.length ? source : source.subarray(start, end);

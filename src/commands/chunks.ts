@@ -140,6 +140,11 @@ function load(tx: Transaction, target: LoadTarget, chunk: CollectionChunk): Load
   return 'loaded';
 }
 
+/** Runs `chunk.load`. */
+export function runLoad(tx: Transaction, args: Arguments): LoadOutcome {
+  return load(tx, ...loadOf(args));
+}
+
 function loadInPlace(tx: Transaction, target: LoadTarget, chunk: CollectionChunk): LoadOutcome {
   const { id, key, replaces, staging } = target;
   const { expiresAtMs, index, isLast, type } = chunk;
@@ -266,7 +271,7 @@ export const CHUNK_COMMANDS = defineCommands('generic', [
     flags: ['write'],
     arity: 10,
     keys: [1, 2, 1],
-    run: (tx, args) => ({ status: load(tx, ...loadOf(args)) }),
+    run: (tx, args) => ({ status: runLoad(tx, args) }),
   },
   {
     ...INTERNAL,

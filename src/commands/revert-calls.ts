@@ -8,6 +8,7 @@ import { areRenewals } from '../kv/locks.js';
 import { encodeRewind, privateKey, REWIND, rewindStateOf, type RewindState } from '../kv/private-records.js';
 import type { Command } from '../kv/types.js';
 import { stringOf } from './arguments.js';
+import { runLoad } from './chunks.js';
 import { defineCommands, type Definition, type Run } from './definition.js';
 import { UNMET } from './private-calls.js';
 import { OK } from './replies.js';
@@ -17,6 +18,8 @@ import { expiryTimeOf, genericEvent, remove } from './values.js';
 /** A request that begins with one of these calls is all or nothing, like one that begins with PRIVATE_CHECK. */
 export const REWIND_HOLD = 'rewind.hold';
 export const REVISION_CHECK = 'revert.check';
+
+export const CHUNKS_LOST = { error: 'LOST The earlier chunks of a collection are gone' } as const;
 
 const PASSING: ReadonlySet<string> = new Set([REWIND_HOLD, 'rewind.close', 'rewind.open']);
 const RECORD = privateKey(REWIND);
@@ -77,6 +80,13 @@ const put: Run = (tx, [name, value, expiry]) => {
   return OK;
 };
 
+/** Unlike `chunk.load`, it fails without the earlier chunks, and deletes the key if the collection has expired. */
+const load: Run = (tx, args) => {
+  const outcome = runLoad(tx, args);
+  if (outcome === 'expired') remove(tx, stringOf(args[0]));
+  return outcome === 'lost' ? CHUNKS_LOST : OK;
+};
+
 function internal(name: string, arity: number, summary: string, run: Run, more: Partial<Definition> = {}): Definition {
   const common = { level: REWIND_LEVEL, since: '7.4.0', arguments: [], creates: false } as const;
   return { ...common, name, arity, summary, run, flags: ['write'], keys: [1, 1, 1], ...more };
@@ -93,4 +103,5 @@ export const REVERT_COMMANDS = defineCommands('generic', [
     flags: ['readonly'],
   }),
   internal('revert.put', 4, 'Write a string with its expiry, or 0', put, { flags: ['write', 'denyoom'] }),
+  internal('revert.load', 10, 'Add a chunk to a collection', load, { keys: [1, 2, 1], creates: true, work: 'value' }),
 ]);

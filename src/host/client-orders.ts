@@ -7,12 +7,14 @@ import type { Transport } from '../transport/transport.js';
 
 /** Connects a replica's client orders to its peer links. `members` lists all replicas of the cluster. */
 export function linkClientOrders(
-  { admission, forwarding, peerApi, self }: Replica,
+  replica: Replica,
   transport: Pick<Transport, 'status' | 'versionOf'>,
   members: () => readonly { readonly id: ReplicaId }[],
   timing: Pick<ClientOrdersOptions, 'clock' | 'scheduler' | 'timeoutMs'>,
 ): ClientOrders {
-  if (peerApi === null || forwarding === null) return new ClientOrders({ self, ...timing });
+  const { admission, forwarding, peerApi, self } = replica;
+  const local = { self, ...timing, settleRewind: () => replica.system?.rewinds.settle() };
+  if (peerApi === null || forwarding === null) return new ClientOrders(local);
   const peers: ClientOrdersOptions['peers'] = {
     ids: () => members().flatMap(({ id }) => (id === self ? [] : id)),
     expected: () =>
@@ -28,7 +30,7 @@ export function linkClientOrders(
         ),
       ),
   };
-  const orders = new ClientOrders({ self, ...timing, peers });
+  const orders = new ClientOrders({ ...local, peers });
   const respond = async (from: ReplicaId, body: Uint8Array | null, done: Parameters<ApiHandler>[2]): Promise<void> => {
     const answer = await orders.serve(from, body ?? Buffer.alloc(0));
     done(typeof answer === 'string' ? { failed: answer, sent: true } : { status: 200, headers: {}, body: answer });

@@ -1,4 +1,4 @@
-import { archiveWarnings } from '../api/archive-status.js';
+import { archiveWarnings, rewindWarnings } from '../api/archive-status.js';
 import { groupLabel, type ReplicaId } from '../base/brand.js';
 import { systemClock } from '../base/clock.js';
 import type { Logger } from '../base/logger.js';
@@ -104,6 +104,7 @@ export class Warnings {
       ...partitionWarnings(replica),
       ...importWarnings(replica),
       ...boundWarnings(replica),
+      ...(router === undefined ? [] : rewindWarnings(router)),
       // A replica that is cut off from the system group misses the archiver's reports.
       ...(router === undefined || replica.system?.member.caughtUp === false ? [] : archiveWarnings(router)),
     ];

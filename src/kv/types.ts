@@ -386,8 +386,9 @@ export interface KvReader {
   readonly closingLevel?: number;
   /** True in import mode, in which nothing expires or is evicted. Absent unless it is a local leader-based group. */
   readonly isImporting?: boolean;
-  /** True while a rewind has closed the group to clients, and the id of the last rewind that has. Absent like `isImporting`. */
+  /** True while a rewind has closed the group to clients. Absent unless it is a local group. */
   readonly isRewinding?: boolean;
+  /** The id of the last rewind that has closed the group. Absent like `isImporting`. */
   readonly rewindId?: number;
   /** Lists up to `limit` private records of loads and moves. Absent like `isImporting`. */
   unsettledRecords?(limit: number): readonly (readonly [name: string, item: Item])[];

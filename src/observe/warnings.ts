@@ -35,6 +35,7 @@ export const WARNING_NAMES = [
   'history_lost',
   'archive_behind',
   'archive_failing',
+  'rewind_unfinished',
 ] as const;
 export type WarningName = (typeof WARNING_NAMES)[number];
 

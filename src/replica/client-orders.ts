@@ -52,6 +52,11 @@ export type WaiterOrder =
   | { readonly kind: 'await'; readonly hashes: readonly number[] }
   | { readonly kind: 'serve'; readonly pushes: readonly Push[] };
 
+/** Lets a replica follow the record of a rewind at once (control/metadata/rewinds.ts). */
+interface RewindOrder {
+  readonly kind: 'rewind';
+}
+
 /** Asks a peer for its `PauseReport`. With `isMutual` the peer asks back, since only one side may have seen the link fail. */
 interface Recall {
   readonly kind: 'recall';
@@ -84,6 +89,8 @@ export interface ClientOrdersOptions {
   readonly scheduler: Scheduler;
   /** The time that a replica has for an order. */
   readonly timeoutMs: number;
+  /** Obeys a RewindOrder. */
+  readonly settleRewind?: () => Promise<void> | undefined;
   /** Absent without peer links. */
   readonly peers?: {
     readonly versions: PeerVersions;
@@ -183,7 +190,7 @@ export class ClientOrders {
   }
 
   /** Carries out the order at this replica, before returning, and at all others. */
-  async runEverywhere(order: ClientOrder): Promise<OrderOutcome> {
+  async runEverywhere(order: ClientOrder | RewindOrder): Promise<OrderOutcome> {
     const { peers, self } = this.#options;
     const ids = [self, ...(peers?.ids() ?? [])];
     const answers = await Promise.all(ids.map((id) => (id === self ? this.#complete(order) : this.ask(id, order))));
@@ -199,7 +206,7 @@ export class ClientOrders {
   /** Carries out a peer's order. Resolves to the body of the response, or to the reason why there is none. */
   async serve(from: ReplicaId, body: Uint8Array): Promise<Uint8Array | string> {
     try {
-      const order = parse(body) as ClientOrder | Recall | WaiterOrder;
+      const order = parse(body) as ClientOrder | Recall | RewindOrder | WaiterOrder;
       if (order.kind === 'await' || order.kind === 'serve') {
         await this.waiters?.obey(from, order);
         return Buffer.from('[]');
@@ -213,8 +220,12 @@ export class ClientOrders {
   }
 
   /** A pause is complete only when the earlier writes have ended, so that no client changes a key after its OK. */
-  async #complete(order: ClientOrder): Promise<readonly string[] | string> {
-    const { scheduler, timeoutMs } = this.#options;
+  async #complete(order: ClientOrder | RewindOrder): Promise<readonly string[] | string> {
+    const { scheduler, settleRewind, timeoutMs } = this.#options;
+    if (order.kind === 'rewind')
+      return await Promise.resolve(settleRewind?.()).then(
+() => [],
+(error: unknown) => toKvorumError(error).message);
     const results = this.runHere(order);
     if (order.kind !== 'pause') return results;
     // Once the pause has ended, new writes could keep this waiting.
@@ -227,7 +238,7 @@ export class ClientOrders {
   }
 
   /** Resolves to the results of the order at one peer, or to the reason why there are none. */
-  async ask(to: ReplicaId, order: ClientOrder | WaiterOrder): Promise<readonly string[] | string> {
+  async ask(to: ReplicaId, order: ClientOrder | RewindOrder | WaiterOrder): Promise<readonly string[] | string> {
     const { peers, timeoutMs } = this.#options;
     if (peers === undefined) return DOWN;
     if (peerLacks(peers.versions, to, PEER_CAPABILITY.clientOrders)) return OLDER;

@@ -147,6 +147,8 @@ export interface WriteOptions extends RequestOptions {
   readonly replacesAll?: true;
   /** Set by a restore or an import, which the keyspace's bound must not stop half-way. */
   readonly ignoresBound?: true;
+  /** Set by the rewind that has closed a leaderless keyspace. */
+  readonly rewindId?: number;
   /** Set for a put whose reply tells whether the key existed; leaderless keyspaces then avoid a damaged copy. */
   readonly reportsCreation?: true;
   /** The value's expiry as Unix time in milliseconds; leaderless keyspaces only. */

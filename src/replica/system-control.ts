@@ -5,6 +5,7 @@ import type { Move, Violation } from '../cluster/planner/types.js';
 import type { Libraries } from '../commands/libraries.js';
 import type { LibraryCompiler } from '../commands/library-compiler.js';
 import type { Json } from '../config/option.js';
+import type { KeyString } from '../kv/types.js';
 import type { Script } from '../lua/index.js';
 import type { LogTailReader } from './group-admin.js';
 import type { Keyspace } from './keyspace.js';
@@ -57,6 +58,10 @@ export interface SystemControl {
   /** The latest drops of keyspaces, oldest first. They are of the same moment as this replica's list of keyspaces. */
   readonly drops: readonly Drop[];
   readonly isArchived: boolean;
+  /** The last rewind, running or ended. */
+  readonly rewind: Rewind | null;
+  /** See `Catalog.hurryUntilMs`. */
+  readonly hurryUntilMs: number;
   readonly tails: LogTailReader;
   readonly members: MemberControl;
   readonly databases: DatabaseControl;
@@ -66,6 +71,21 @@ export interface SystemControl {
   readonly users: UserControl;
   readonly scripts: ScriptControl;
   readonly functions: FunctionControl;
+}
+
+/** A run of `restore --rewind`. Its keyspaces are closed until `endedMs` is set. */
+export interface Rewind {
+  /** Rises with each command that begins a rewind, or takes one over. */
+  readonly id: number;
+  /** The random id of that command. */
+  readonly owner: string;
+  readonly target: string;
+  readonly atMs: number;
+  readonly keyspaces: readonly string[];
+  readonly prefix: KeyString;
+  /** A time at which the archive has the abandoned state. Null while no key may have changed. */
+  readonly abandonedMs: number | null;
+  readonly endedMs: number | null;
 }
 
 /** The drop of a keyspace, with the revision that it has in the system group. */

@@ -11,6 +11,7 @@ import { isGzip, wantsGzip } from './format/coding.js';
 import type { ServerContext } from './context.js';
 import { Exchange } from './exchange.js';
 import { IMPORT_ROUTES } from './routes/import.js';
+import { REVERT_ROUTES } from './routes/revert.js';
 import { NO_COMPILERS, openApiDocument, type DescribedRoute } from './schema/openapi.js';
 import { readBody } from './middleware/read-body.js';
 import { route, type RouteSpec } from './route.js';
@@ -147,6 +148,7 @@ function registerAll(app: FastifyInstance, routes: RouteTable, context: ServerCo
     ...KEYSPACE_ROUTES,
     ...BACKUP_ROUTES,
     ...ARCHIVE_ROUTES,
+    ...REVERT_ROUTES,
     ...IMPORT_ROUTES,
     ...FUNCTION_ROUTES,
     ...MEMBER_ROUTES,

@@ -17,6 +17,7 @@ import { printJson } from '../output/json.js';
 import { ProgressLine } from '../output/progress-line.js';
 import { visible } from '../output/visible.js';
 import { duration } from '../times.js';
+import { changesCommand } from './archive-changes.js';
 import { clientCommand, clientOf, wantsJson } from './client-command.js';
 
 const TARGET = 'a directory, or s3://bucket/prefix';
@@ -30,6 +31,7 @@ export function archiveCommand(): Command {
     .description('Keep a continuous archive, from which any moment can be restored')
     .addCommand(runCommand())
     .addCommand(showCommand())
+    .addCommand(changesCommand())
     .addCommand(verifyCommand())
     .addCommand(forgetCommand())
     .addHelpText(
@@ -37,7 +39,7 @@ export function archiveCommand(): Command {
       examples(
         'archive run s3://bucket/shop --keep 7d',
         'archive show s3://bucket/shop',
-        'restore s3://bucket/shop --at 2027-03-02T14:02:59Z --missing',
+        'restore s3://bucket/shop --at 2027-03-02T14:02:59Z --rewind',
       ),
     );
 }

@@ -35,6 +35,7 @@ export function keyspaceCommand(): Command {
     .addCommand(alterCommand())
     .addCommand(splitCommand())
     .addCommand(keyspaceRecoverCommand())
+    .addCommand(reopenCommand())
     .addCommand(dropCommand())
     .addHelpText(
       'after',
@@ -182,6 +183,22 @@ function splitCommand(): Command {
       const has = `keyspace ${name} has ${partitions} partition${partitions === 1 ? '' : 's'}`;
       if (wantsJson(command)) printJson({ keyspace: name, partitions, ...(cancel && { cancelled: true }) });
       else process.stdout.write(`${cancel ? 'split cancelled: ' : ''}${has}\n`);
+    });
+}
+
+function reopenCommand(): Command {
+  return clientCommand('reopen', 'Give up an unfinished restore --rewind, and serve its keyspaces as they are')
+    .addOption(yesOption())
+    .addHelpText('after', '\nRepeat the rewind instead, unless its archive is lost.\n\nExamples:\n  $ kvorum keyspace reopen')
+    .action(async (_flags: unknown, command: Command) => {
+      const cluster = (await import('../../transfer/revert/cluster/http-target.js')).httpTarget(clientOf(command));
+      const { rewind } = await cluster.catalog();
+      const keyspaces = rewind?.endedMs === null ? rewind.keyspaces : [];
+      if (keyspaces.length > 0 && rewind?.abandonedMs !== null)
+        await confirm(command, `The keys of ${keyspaces.join(', ')} stay a mix of two times.`);
+      await cluster.rewind({ step: 'open', id: 0 });
+      if (wantsJson(command)) printJson({ reopened: keyspaces });
+      else process.stdout.write(keyspaces.length > 0 ? `reopened ${keyspaces.join(', ')}\n` : 'no rewind was unfinished\n');
     });
 }
 

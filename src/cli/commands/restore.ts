@@ -28,7 +28,7 @@ Examples:
   $ kvorum restore monday.backup tuesday.backup wednesday.backup
   $ kvorum restore monday.backup --missing --prefix user:
   $ kvorum restore monday.backup --keyspace carts --into carts-of-monday
-  $ kvorum restore s3://bucket/shop --at 2027-03-02T14:02:59Z --missing
+  $ kvorum restore s3://bucket/shop --at 2027-03-02T14:02:59Z --rewind
   $ zstd -dc monday.backup.zst | kvorum restore -`;
 
 interface RestoreFlags {
@@ -38,6 +38,7 @@ interface RestoreFlags {
   readonly into?: string;
   readonly overwrite?: boolean;
   readonly missing?: boolean;
+  readonly rewind?: boolean;
   readonly prefix?: string;
   readonly keys: boolean;
   readonly users?: boolean;
@@ -62,6 +63,10 @@ export function restoreCommand(): Command {
       ),
     )
     .option('--overwrite', 'allow non-empty keyspaces: keys in the backup lose their newer writes, others are kept')
+    .addOption(
+      new Option('--rewind', 'make the keyspaces exactly what they were at --at: newer keys go, and clients pause meanwhile').conflicts(['missing', 'overwrite', 'into', 'verify', 'users', 'keys', 'bumpRevision']),
+    )
+    .option('--dry-run', 'print the plan, and change nothing')
     .addOption(prefixOption())
     .option('--users', 'add missing users and tokens, also with --keyspace or to a cluster that has users')
     .option('--no-users', 'restore no users and tokens')
@@ -72,12 +77,13 @@ export function restoreCommand(): Command {
       wholeNumber,
     )
     .addHelpText('after', HELP)
-    .action((paths: readonly string[], flags: RestoreFlags, command: Command) => {
+    .action(async (paths: readonly string[], flags: RestoreFlags, command: Command) => {
+      if (flags.rewind === true) return await (await import('./restore-rewind.js')).runRewind(paths, flags, command);
       const warnings: string[] = [];
       const { at, keyspace: keyspaces = [], users } = flags;
       const warn = (warning: string): void => void warnings.push(warning);
       const wanted = { at, keyspaces, users, isForRestore: true, progress: new ProgressLine(), warn };
-      return withSources(paths, wanted, (files) => run(files, flags, command, warnings));
+      await withSources(paths, wanted, (files) => run(files, flags, command, warnings));
     });
 }
 

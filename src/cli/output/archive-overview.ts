@@ -5,7 +5,7 @@ import { formatTable } from './table.js';
 import { visible } from './visible.js';
 import { bytesText } from '../../transfer/shared/progress.js';
 
-const ACTIONS: Readonly<Record<Deletion['action'], string>> = { flush: 'flush', drop: 'drop', range: 'deletion of' };
+const ACTIONS: Readonly<Record<Deletion['action'], string>> = { flush: 'flush', drop: 'drop', range: 'deletion of', rewind: 'rewind' };
 
 export function overviewText({
   bytes,
@@ -31,12 +31,14 @@ export function overviewText({
     String(times.length),
     times.at(-1) ?? '',
   ]);
+  const rewinds = deletions.flatMap(({ rewind }) => (rewind === undefined ? [] : `  ${rewind}`));
   const sections = [
     visible(
       `${cluster === '' ? 'unreadable archive' : `archive of cluster ${cluster}`}: ${bytesText(bytes)} in ${objects} objects`,
     ),
     periods.length === 0 ? 'no time can be restored' : formatTable(['from', 'to', ''], periods),
     undone.length > 0 && formatTable(['just before', 'command', 'keyspaces'], undone),
+    rewinds.length > 0 && `To take one back, with all later writes of its keyspaces:\n${rewinds.join('\n')}`,
     restorable.length > 0 && 'A command appears here about 5 s after it has run.',
     copied.length > 0 && formatTable(['leaderless keyspace', 'copies', 'last'], copied),
     damage.length > 0 && damage.map((message) => visible(message)).join('\n'),

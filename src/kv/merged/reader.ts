@@ -33,6 +33,7 @@ function laterOf(merged: Item | null, plain: Item | null): Item | null {
 /** The client's view of a leaderless group: its merged keys, if it has any, and the plain items of its dotted state. */
 export class GroupReader extends StateReader {
   onExpiring: ChangeObserver['onExpiring'];
+  isRewinding = false;
   readonly #merged: MergedState;
   readonly #plain: DottedState;
 

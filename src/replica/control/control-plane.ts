@@ -411,6 +411,7 @@ export class ControlPlane {
       systemGroup: SYSTEM_GROUP,
       mayLackWrites: (group) => repair.isRebuilding(group) || repair.awaitsPeers,
       merges: (keyspace) => this.merges(keyspace),
+      rewindId: (keyspace) => this.system?.rewinds.closing(keyspace) ?? 0,
       maySettle: (group) => repair.serves(group) && this.system?.isSteady(group) !== false,
       onJoinsLate: (group) =>
         this.#loop.guarded(() => {

@@ -88,6 +88,7 @@ export interface ControlHost {
   onJoinsLate(group: GroupId): void;
   /** See LeaderlessMemberOptions. */
   merges(keyspace: string): boolean;
+  rewindId(keyspace: string): number;
   maySettle(group: GroupId): boolean;
 }
 
@@ -334,6 +335,7 @@ export class MemberFactory {
       mayLackWrites: () => this.#host.mayLackWrites(group),
       onJoinsLate: () => this.#host.onJoinsLate(group),
       merges: () => this.#host.merges(config.name),
+      rewindId: () => this.#host.rewindId(config.name),
       featureLevel: () => this.#host.level.current,
       maySettle: () => this.#host.maySettle(group),
       renew: (above) => storage.renewWriterId(above),

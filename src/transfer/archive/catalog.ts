@@ -1,5 +1,6 @@
 import { Buffer } from 'node:buffer';
 import { createHash } from 'node:crypto';
+import { isDeepStrictEqual } from 'node:util';
 import type { SavedLibrary } from '../backup/format/documents.js';
 import { keyspaceIn, type SavedKeyspace } from '../backup/format/settings.js';
 import { KvorumError } from '../../base/errors/error.js';
@@ -69,15 +70,29 @@ export class CatalogFollower {
 
   async run(address: string): Promise<void> {
     const { catalogPollMs, source, tenure, writer } = this.#options;
-    for (; !tenure.hasEnded; await tenure.sleep(catalogPollMs)) {
+    for (; !tenure.hasEnded; await tenure.pause(catalogPollMs)) {
       const catalog = await tenure.retry('reading the catalog', () => completeCatalog(source, writer.summary));
       checkCluster(address, writer.summary, catalog);
+      // A hurry that was asked for under a wrong clock must not last.
+      const leftMs = (catalog.hurryUntilMs ?? 0) - catalog.completeMs;
+      if (leftMs > 0 && leftMs < BEHIND_MS) tenure.hurry(leftMs);
+      this.#recordRewind(catalog);
       const { catalogMs } = writer.summary;
       const ahead = `the archive reaches to ${utcText(catalogMs)}, which the cluster's clock has not reached, so --at cannot restore the present. Correct that clock, or if it is right, archive to a new prefix or directory`;
       tenure.warn('time', catalog.completeMs < catalogMs - BEHIND_MS ? ahead : null);
       if (catalog.completeMs > catalogMs) await this.#record(catalog);
       else this.#follow(catalog, catalogMs); // The chains go on while a clock is behind.
     }
+  }
+
+  /** Lists a rewind that has changed keys, so that its abandoned state can be found, and no time inside it is restored. */
+  #recordRewind({ rewind }: Catalog): void {
+    const { writer } = this.#options;
+    const { abandonedMs: beforeMs = null, atMs = 0, endedMs: untilMs = null, keyspaces = [] } = rewind ?? {};
+    if (beforeMs === null || (untilMs ?? Infinity) < writer.summary.fromMs) return;
+    const id = `rewind-${beforeMs}`;
+    const record = { kind: 'deletion', id, action: 'rewind', detail: `to ${utcText(atMs)}`, keyspaces, beforeMs, untilMs } as const;
+    if (!isDeepStrictEqual(writer.records.get(id), record)) writer.put(record, untilMs ?? 0);
   }
 
   #follow({ settings }: Pick<Catalog, 'settings'>, nowMs: number): void {

@@ -244,7 +244,7 @@ export class Chains {
       if (typeof page === 'string') return this.#break(id, name, page);
       if (page !== null) this.#add(id, page, passedMs);
       pauseMs = page?.batches.length === 0 ? Math.min(2 * pauseMs + tuning.pollMs, this.#idlePauseMs) : tuning.pollMs;
-      if (page?.completeMs !== 0) await tenure.sleep(pauseMs);
+      if (page?.completeMs !== 0) await tenure.pause(pauseMs);
     }
   }
 

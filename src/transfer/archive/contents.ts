@@ -81,11 +81,13 @@ export interface Deletion {
   readonly kind: 'deletion';
   readonly id: string;
   readonly keyspaces: readonly string[];
-  readonly action: 'flush' | 'range' | 'drop';
+  readonly action: 'flush' | 'range' | 'drop' | 'rewind';
   /** The bounds of a range, or a note that the last writes before a drop are not in the archive. */
   readonly detail: string;
   /** The last time at which the keys were there. */
   readonly beforeMs: number;
+  /** Of a rewind: the time up to which its keyspaces were a mix of two states; null while they are. */
+  readonly untilMs?: number | null;
 }
 
 export type ArchiveRecord = Lifetime | Chain | Copy | CatalogVersion | Deletion;

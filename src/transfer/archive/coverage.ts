@@ -68,8 +68,22 @@ function lifetimesOf(contents: Table, names: readonly string[]): readonly Lifeti
   return recordsOf(contents, 'lifetime').filter(({ keyspace }) => names.length === 0 || names.includes(keyspace));
 }
 
+/** The times inside the rewinds of the named keyspaces, or of all. */
+export function rewindSpans(contents: Table, names: readonly string[]): readonly Span[] {
+  const rewinds = recordsOf(contents, 'deletion').filter(
+    ({ action, keyspaces }) => action === 'rewind' && (names.length === 0 || keyspaces.some((name) => names.includes(name))),
+  );
+  return union(rewinds.map(({ beforeMs, untilMs }) => [beforeMs + 1, untilMs ?? Infinity]));
+}
+
 /** The times at which each of the keyspaces is either restored, or known not to have existed. */
 export function restorableSpans(contents: Table, names: readonly string[] = []): readonly Span[] {
+  const outside = ([fromMs, toMs]: Span): readonly Span[] => [[-Infinity, fromMs - 1], [toMs + 1, Infinity]];
+  return rewindSpans(contents, names).map(outside).reduce(intersection, loggedSpans(contents, names));
+}
+
+/** Like `restorableSpans`, with the times inside rewinds: the archive has every write, but no state that a client could see. */
+export function loggedSpans(contents: Table, names: readonly string[] = []): readonly Span[] {
   const { catalogMs, fromMs } = contents.summary;
   const whenKnown = (lifetime: Lifetime): readonly Span[] => {
     const after: readonly Span[] = lifetime.toMs === null ? [] : [[lifetime.toMs + 1, Infinity]];

@@ -199,10 +199,10 @@ async function* framesAt(
   }
 }
 
-async function headAt(
+export async function headAt(
   choices: readonly Choice[],
   atMs: number,
-  { contents, target, withUsers }: BackupOptions,
+  { contents, target, withUsers }: Pick<BackupOptions, 'contents' | 'target' | 'withUsers'>,
 ): Promise<BackupHead> {
   const versions = recordsOf(contents, 'catalog');
   const last = versions.at(-1);

@@ -1,4 +1,5 @@
 /** The cluster as an archiver sees it. All times are cluster time, in milliseconds since 1970. */
+import type { Rewind } from '../../replica/system-control.js';
 import type { PartHead, SavedLibrary } from '../backup/format/documents.js';
 import type { ClusterSettings } from '../backup/format/settings.js';
 
@@ -77,6 +78,10 @@ export interface Catalog {
   readonly drops: readonly { readonly keyspace: string; readonly revision: number }[];
   /** Changes whenever the function libraries do. */
   readonly librariesRevision: number;
+  /** The last rewind, running or ended. */
+  readonly rewind?: Rewind | undefined;
+  /** Until this time a command waits for the archive. */
+  readonly hurryUntilMs?: number | undefined;
 }
 
 /** An archiver's claim to an archive, and its progress. Each report renews the claim. */

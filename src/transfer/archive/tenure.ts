@@ -11,6 +11,9 @@ const SLOW_RETRY_MS = { refused: 15_000, last: 600_000 } as const;
 /** A step that fails for less than this, as during an election, is not worth a message. */
 const QUIET_MS = 5000;
 
+/** The longest pause between two reads or segments while a command waits for the archive. */
+const HURRIED_MS = 40;
+
 export interface TenureOptions {
   readonly clock: Clock;
   readonly scheduler: Pick<Scheduler, 'after'>;
@@ -31,6 +34,9 @@ export class Tenure {
   failure: unknown = null;
   readonly options: TenureOptions;
   readonly #sleepers = new Set<() => void>();
+  /** The sleepers that a hurry wakes. */
+  readonly #pollers = new Set<() => void>();
+  #hurriedUntilMs = 0;
   /** The steps that are failing, by their descriptions. */
   readonly #troubles = new Map<string, { readonly sinceMs: number; text: string | null }>();
 
@@ -53,17 +59,34 @@ export class Tenure {
     this.#warnings.set(subject, text);
   }
 
+  /** True while an undo or a rewind waits for the archive. */
+  get isHurried(): boolean {
+    return this.options.clock.monotonicMs() < this.#hurriedUntilMs;
+  }
+
+  hurry(forMs: number): void {
+    if (!this.isHurried) for (const wake of this.#pollers) wake();
+    this.#hurriedUntilMs = this.options.clock.monotonicMs() + forMs;
+  }
+
+  /** Like `sleep`, between two polls. It is short during a hurry. */
+  pause(delayMs: number): Promise<void> {
+    return this.sleep(this.isHurried ? Math.min(delayMs, HURRIED_MS) : delayMs, this.#pollers);
+  }
+
   /** Resolves after `delayMs`, or when the tenure ends. */
-  sleep(delayMs: number): Promise<void> {
+  sleep(delayMs: number, among?: Set<() => void>): Promise<void> {
     if (this.hasEnded) return Promise.resolve();
     return new Promise((resolve) => {
       const wake = (): void => {
         cancel();
         this.#sleepers.delete(wake);
+        among?.delete(wake);
         resolve();
       };
       const cancel = this.options.scheduler.after(delayMs, wake);
       this.#sleepers.add(wake);
+      among?.add(wake);
     });
   }
 

@@ -196,7 +196,8 @@ export class ArchiveWriter {
     const { clock } = tenure.options;
     for (let lastMs = clock.monotonicMs(); !tenure.hasEnded;) {
       const isBusy = this.#isUrgent || (this.#restorableToMs ?? 0) < this.#changedMs;
-      const isDue = clock.monotonicMs() - lastMs >= (isBusy ? tuning.busyMs : tuning.idleMs);
+      const everyMs = tenure.isHurried ? CHECK_MS : isBusy ? tuning.busyMs : tuning.idleMs;
+      const isDue = clock.monotonicMs() - lastMs >= everyMs;
       // Readers follow the highest sequence, so a deposed writer must not race its successor. Entries are always stored,
       // since the cluster may be lost.
       const mayWrite = isClaimed() || this.#blocks.length > 0;

@@ -16,7 +16,7 @@ export async function catchUp(
   const others = members.filter(({ id }) => id !== self);
   const from = others.filter(({ alive }) => alive).map(({ id }) => id);
   const isCaughtUp = await new Promise<boolean>((resolve) => {
-    const waiter = { onReadable: () => resolve(true), onError: () => resolve(false) };
+    const waiter = { passesRewind: true as const, onReadable: () => resolve(true), onError: () => resolve(false) };
     group.read('bounded', waiter, 0, { maxStalenessMs: 0, here: true, from });
   });
   const unheard = others.map(({ id }) => id).filter((id) => !isCaughtUp || !from.includes(id));

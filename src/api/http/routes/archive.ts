@@ -29,7 +29,7 @@ function count(name: string, description: string): Field<number | undefined> {
   return integer(name, { minimum: 0, maximum: Number.MAX_SAFE_INTEGER, description });
 }
 
-function neededCount(name: string, description: string): Field<number> {
+export function neededCount(name: string, description: string): Field<number> {
   return needed(count(name, description), `"${name}" is missing`);
 }
 
@@ -40,7 +40,7 @@ function boundedName(name: string, description: string): Field<string | undefine
   });
 }
 
-function neededName(name: string, description: string): Field<string> {
+export function neededName(name: string, description: string): Field<string> {
   return needed(boundedName(name, description), `"${name}" is missing`);
 }
 
@@ -104,13 +104,15 @@ export const ARCHIVE_ROUTES: readonly RouteSpec[] = [
         settings: { type: 'object' },
         drops: part.OBJECTS,
         libraries_revision: part.COUNT,
+        rewind: part.maybe({ type: 'object' }),
+        hurry_until_ms: part.COUNT,
       }),
     }),
     handle: (exchange) =>
       exchange.later(localSource(exchange.router).catalog(), ({ cluster, drops, settings, ...catalog }) => {
-        const { completeMs, historyId, librariesRevision } = catalog;
+        const { completeMs, historyId, hurryUntilMs = 0, librariesRevision, rewind } = catalog;
         const facts = { history_id: historyId, complete_ms: completeMs, libraries_revision: librariesRevision };
-        exchange.json(200, { cluster, settings, drops, ...facts });
+        exchange.json(200, { cluster, settings, drops, ...facts, rewind, hurry_until_ms: hurryUntilMs });
       }),
   }),
   route('GET', '/admin/archive/libraries', {

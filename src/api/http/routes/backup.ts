@@ -154,12 +154,17 @@ function backup(exchange: Exchange, keyspace: Keyspace, earlier: EarlierEnd | nu
   );
 }
 
-function restore(exchange: Exchange, keyspace: Keyspace, mode: RestoreMode): void {
+/** The body of a binary request. */
+export function octetsOf(exchange: Exchange): Uint8Array {
   // Browsers send this content type across sites only after a CORS preflight.
   if (mediaType(exchange) !== BYTES)
     throw new KvorumError('unsupported_media_type', `The Content-Type must be ${BYTES}`);
+  return exchange.body ?? new Uint8Array(0);
+}
+
+function restore(exchange: Exchange, keyspace: Keyspace, mode: RestoreMode): void {
   try {
-    restoreItems(exchange, keyspace, [...readItems(exchange.body ?? new Uint8Array(0))], mode);
+    restoreItems(exchange, keyspace, [...readItems(octetsOf(exchange))], mode);
   } catch (error) {
     if (!(error instanceof DecodeError)) throw error;
     throw new KvorumError('bad_request', `The body is no frame of items of a backup: ${error.message}`);

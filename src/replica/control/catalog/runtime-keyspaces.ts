@@ -165,6 +165,14 @@ export class RuntimeKeyspaces implements SystemControl {
     return this.#options.group.isArchived;
   }
 
+  get rewind(): SystemControl['rewind'] {
+    return this.#options.group.rewinds.record;
+  }
+
+  get hurryUntilMs(): number {
+    return this.#options.group.hurryUntilMs;
+  }
+
   get drops(): SystemControl['drops'] {
     return this.#options.group.drops;
   }

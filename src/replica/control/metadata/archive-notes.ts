@@ -1,4 +1,4 @@
-/** The records of the system group that concern archives: whether the cluster has one, and which keyspaces were dropped lately. */
+/** The records of the system group that concern archives: whether the cluster has one, whether a command waits for it, and which keyspaces were dropped lately. */
 import { Buffer } from 'node:buffer';
 import type { KvReader, Operation } from '../../../kv/types.js';
 import type { Drop } from '../../system-control.js';
@@ -13,6 +13,18 @@ export const DROPS_MAX = 64;
 
 export function hasArchive(reader: KvReader): boolean {
   return itemsUnder(reader, ARCHIVE_PREFIX).next().done !== true;
+}
+
+const HURRY_KEY = 'archive-hurry';
+
+/** See `Catalog.hurryUntilMs`. */
+export function readHurry(reader: KvReader): number {
+  const item = reader.get(HURRY_KEY);
+  return item === undefined ? 0 : Number(textOf(item));
+}
+
+export function hurryPut(untilMs: number): Operation {
+  return { op: 'put', key: HURRY_KEY, value: Buffer.from(String(untilMs)) };
 }
 
 function notesIn(reader: KvReader): readonly (Drop & { readonly key: string })[] {

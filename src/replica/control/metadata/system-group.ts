@@ -24,7 +24,7 @@ import type { Floors } from './floors.js';
 import { GroupNames } from './group-names.js';
 import { LogTails } from '../../groups/ordered/log-tails.js';
 import type { Drop } from '../../system-control.js';
-import { hasArchive, readDrops } from './archive-notes.js';
+import { hasArchive, readDrops, readHurry } from './archive-notes.js';
 import { AppliedLibraries } from '../catalog/library-records.js';
 import { MoveDriver } from '../placement/move-driver.js';
 import { PartitionRecovery, type LostCopies } from '../placement/partition-recovery.js';
@@ -50,6 +50,7 @@ import type { DeclaredGroups } from '../founding/declared/declared-groups.js';
 import type { Leadership } from '../leaders/leadership.js';
 import { Reconciler, type ReconcilerOptions } from '../members/reconciler.js';
 import { isAwaited } from '../members/stages.js';
+import { Rewinds } from './rewinds.js';
 
 /** Polling interval of a split while writes are held. */
 const STEP_MS = 2;
@@ -132,6 +133,8 @@ export class SystemGroup {
   drops: readonly Drop[] = [];
   /** True if an archiver has reported to the cluster, and its archive is not forgotten. */
   isArchived = false;
+  hurryUntilMs = 0;
+  readonly rewinds: Rewinds;
   readonly tails = new LogTails();
   readonly #options: SystemGroupOptions;
   readonly store: RecordStore;
@@ -168,6 +171,7 @@ export class SystemGroup {
     this.floors = options.floors;
     this.databaseLeaders = new DatabaseLeaders(options);
     this.store = new RecordStore(options.system);
+    this.rewinds = new Rewinds({ ...options, store: this.store, whenFollowed: (then) => this.whenFollowed(then) });
     this.libraries = new AppliedLibraries(options.system);
     const cluster = (): Membership | null =>
       options.clusterMembership() ?? options.system.memberships.committed.membership;
@@ -215,6 +219,7 @@ export class SystemGroup {
       isUnrecorded: (group) => options.declared.isUnrecorded(group),
       isForwardingWrites: () => this.isForwardingWrites(),
     });
+    this.rewinds.follow();
     this.#follow();
   }
 
@@ -358,7 +363,10 @@ export class SystemGroup {
 
   #advance(nowMs: number): void {
     const isNew = this.member.revision !== this.#revision;
-    if (isNew) this.onApplied(); // User changes apply even during a split.
+    // Users and rewinds apply even during a split.
+    if (isNew) this.onApplied();
+    if (isNew) this.rewinds.follow();
+    this.rewinds.check();
     if (isNew && !this.#isPreparing()) {
       const before = this.#records;
       const needsCheckpoint = this.#follow();
@@ -426,6 +434,7 @@ export class SystemGroup {
     this.floors.follow();
     this.drops = readDrops(this.member.reader);
     this.isArchived = hasArchive(this.member.reader);
+    this.hurryUntilMs = readHurry(this.member.reader);
     this.databaseLeaders.follow(this.#records);
     this.#childElections.follow(before, this.#records, clock.monotonicMs());
     const wanted = new Set<GroupId>();

@@ -23,6 +23,7 @@ import type {
   WriteOptions,
   WriteWaiter,
 } from '../../router.js';
+import { answerRead } from '../common/reads.js';
 import { isStillAllowed } from '../common/session-waits.js';
 import { LEVELS } from '../../router.js';
 import { acknowledgedBy, isLocal, requirementOf, shortageOf } from '../common/levels.js';
@@ -103,7 +104,7 @@ export class LeaderlessKeyspace extends GroupKeyspace {
   put(key: ValueRef, value: ValueRef, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
     this.checkSizes(key, value);
     const level = options?.level ?? this.#options.writes;
-    const refusal = this.refusal() ?? this.admitPut(key, value) ?? this.#shortage(level);
+    const refusal = this.refusal() ?? this.#rewindRefusal(options) ?? this.admitPut(key, value) ?? this.#shortage(level);
     if (refusal !== null) return waiter.onError(token, refusal);
     if (options?.reportsCreation === true || options?.askedAt !== undefined) {
       const damage = this.#damageAt([nameOf(key)]);
@@ -138,6 +139,7 @@ export class LeaderlessKeyspace extends GroupKeyspace {
     const deletes = command.session === undefined && !this.#member.merges ? SplitDeletes.of(command) : null;
     const refusal =
       this.refusal() ??
+      this.#rewindRefusal(options) ??
       (deletes === null ? this.#unsupported(command) : null) ??
       this.admit(command) ??
       this.#shortage(level);
@@ -150,6 +152,11 @@ export class LeaderlessKeyspace extends GroupKeyspace {
       return this.#submit(withOptions(timed, options), reporting, token, level, options);
     }
     deletes.run(reporting, token, (one, part, at) => this.#submit(one, part, at, level, options));
+  }
+
+  /** A closed keyspace takes only the writes of its rewind, and an open one none of those. */
+  #rewindRefusal(options: WriteOptions | undefined): KvorumError | null {
+    return (options?.rewindId ?? 0) === this.#member.rewindId ? null : new KvorumError('rewinding');
   }
 
   /** Looks keys up before they are written: once a write is logged, a damaged copy cannot tell whether its key existed. */
@@ -247,6 +254,12 @@ export class LeaderlessKeyspace extends GroupKeyspace {
     options?: WriteOptions,
   ): KvorumError | null {
     const { reader, writes } = this.#member;
+    // A rewind may have begun while the write has waited.
+    const refusal = this.#rewindRefusal(options);
+    if (refusal !== null) {
+      waiter.onError(token, refusal);
+      return null;
+    }
     let prepared: Command | null;
     try {
       prepared = this.#isVoid(command) ? null : this.#withContext(command, options);
@@ -290,7 +303,7 @@ export class LeaderlessKeyspace extends GroupKeyspace {
     if (isLevel(consistency) && isLocal(consistency)) {
       if (options === undefined || this.#member.sessions.awaited(options).length === 0) {
         this.#member.stats.readsServed++;
-        return waiter.onReadable(token, this.#member.reader);
+        return answerRead(waiter, token, this.#member.reader);
       }
       return this.#whenSeen(options, () => this.#serve(waiter, token), waiter, token);
     }
@@ -310,7 +323,7 @@ export class LeaderlessKeyspace extends GroupKeyspace {
 
   #serve(waiter: ReadWaiter, token: number): void {
     this.#member.stats.readsServed++;
-    waiter.onReadable(token, this.#member.reader);
+    answerRead(waiter, token, this.#member.reader);
   }
 
   #readMany(level: Level, waiter: ReadWaiter, token: number, options: ReadOptions | undefined): void {
@@ -373,8 +386,11 @@ export class LeaderlessKeyspace extends GroupKeyspace {
     return this.#shortage(this.#options.writes) ?? (isLevel(reads) ? this.#shortage(reads) : null);
   }
 
-  copy(): Promise<StateCopy> {
-    return this.#member.copy();
+  async copy(): Promise<StateCopy> {
+    const copy = await this.#member.copy();
+    if (this.#member.rewindId === 0) return copy;
+    copy.close();
+    throw new KvorumError('rewinding');
   }
 
   get reader(): KvReader {

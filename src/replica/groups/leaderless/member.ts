@@ -22,6 +22,7 @@ import type { ClockMessage, EngineMessage } from '../../../engines/messages.js';
 import { DottedKv, type DottedView } from '../../../kv/dotted/index.js';
 import type { GroupReader } from '../../../kv/merged/reader.js';
 import type { PageDigest } from '../../../kv/page-digest.js';
+import { answerRead } from '../common/reads.js';
 import type { GroupMember, MemberOutput } from '../group-member.js';
 import type { Level } from '../../router.js';
 import { Arranger } from './arranger.js';
@@ -222,7 +223,7 @@ export class LeaderlessMember implements GroupMember {
     const reader = (): GroupReader => this.reader;
     const read: WritePathOptions['read'] = (waiter, token) => {
       this.stats.readsServed++;
-      waiter.onReadable(token, this.reader);
+      answerRead(waiter, token, this.reader);
     };
     const nextDot = (): Dot => ({ origin: core.origin, seq: (core.vector.get(core.origin) ?? 0) + 1 });
     return new WritePath({
@@ -287,10 +288,16 @@ export class LeaderlessMember implements GroupMember {
     return { self, members: members.filter((id) => !this.#stranded.includes(id)), regionOf };
   }
 
+  /** See LeaderlessMemberOptions. */
+  get rewindId(): number {
+    return this.#options.rewindId?.() ?? 0;
+  }
+
   /** A reader of the applied state at the current cluster time, in which expired values are absent. */
   get reader(): GroupReader {
     const { reader } = this.#kv;
     reader.nowMs = this.#options.time.nowMs();
+    reader.isRewinding = this.rewindId !== 0;
     return reader;
   }
 

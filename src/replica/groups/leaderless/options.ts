@@ -49,6 +49,8 @@ export interface LeaderlessMemberOptions extends MemberOptions {
   mayLackWrites?(): boolean;
   /** Whether the keyspace has `conflicts: merge`, and the feature level allows merge batches. */
   merges?(): boolean;
+  /** The id of the rewind that has closed the keyspace to clients; 0 if it is open. */
+  rewindId?(): number;
   /** Whether the member may write without a request: not during a split, nor while its partition leaves this replica. */
   maySettle?(): boolean;
   /** The feature level of the cluster; by default the highest. */

@@ -94,7 +94,7 @@ export function encodeRequest(request: ForwardedRequest): Uint8Array {
 }
 
 function writeFields({ batch, countsMembers, options }: ForwardedWrite): Fields<'peer.ClientWrite'> {
-  const { askedAt, context, expiresAtMs, ignoresBound, level, replacesAll } = options;
+  const { askedAt, context, expiresAtMs, ignoresBound, level, replacesAll, rewindId } = options;
   return {
     batch,
     ...(level !== undefined && { level }),
@@ -102,6 +102,7 @@ function writeFields({ batch, countsMembers, options }: ForwardedWrite): Fields<
     ...(countsMembers && { countsMembers }),
     ...(ignoresBound !== undefined && { ignoresBound }),
     ...(replacesAll !== undefined && { replacesAll }),
+    ...(rewindId !== undefined && { rewindId }),
     ...(context !== undefined && { context }),
     ...(expiresAtMs !== undefined && { expiresAtMs }),
   };
@@ -148,7 +149,7 @@ export function decodeRequest(bytes: Uint8Array): ForwardedRequest | ForwardedAp
 }
 
 function readWrite(write: Messages['peer.ClientWrite'], options: WriteOptions): ForwardedWrite {
-  const { askedAt, batch, context, countsMembers, expiresAtMs, ignoresBound, replacesAll } = write;
+  const { askedAt, batch, context, countsMembers, expiresAtMs, ignoresBound, replacesAll, rewindId } = write;
   if (context.length > LIMITS.contextDots) throw new WireError('too_many_elements', 'a context is too long');
   const level = LEVELS.find((name) => name === write.level);
   if (level === undefined && write.level !== '') throw new WireError('unknown_message', 'unknown write level');
@@ -162,6 +163,7 @@ function readWrite(write: Messages['peer.ClientWrite'], options: WriteOptions): 
       ...(askedAt !== '' && { askedAt: askedAt as ReplicaId }),
       ...(ignoresBound && { ignoresBound }),
       ...(replacesAll && { replacesAll }),
+      ...(rewindId > 0 && { rewindId }),
       ...(context.length > 0 && { context: context.map(readDot) }),
       ...(expiresAtMs > 0 && { expiresAtMs }),
     },

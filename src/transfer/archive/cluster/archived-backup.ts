@@ -8,7 +8,7 @@ import type { NamedFile } from '../../backup/backup-chain.js';
 import { ScratchDisk, scratchFailure } from '../../shared/files/scratch-disk.js';
 import { bytesText } from '../../shared/progress.js';
 import { recordsOf, type Contents } from '../contents.js';
-import { planAt, reachOf, restorableSpans, type Choice } from '../coverage.js';
+import { planAt, reachOf, restorableSpans, type Choice, rewindSpans } from '../coverage.js';
 import { backupAt } from '../replay.js';
 import { isDamage, openArchive } from '../segments.js';
 import { surveyArchive, type Survey } from '../survey.js';
@@ -123,11 +123,12 @@ async function replayTo(file: string, target: ArchiveTarget, found: Survey, want
   }
 }
 
-/** Plans the replay. Throws unless the archive has the wanted time and keyspaces. */
-function choose(
+/** Plans the replay. Throws unless the archive has the wanted time, and unless `allowsAbsent` the wanted keyspaces at that time. */
+export function choose(
   { address }: ArchiveTarget,
   { contents, damage }: Survey,
-  { at, keyspaces }: Wanted,
+  { at, keyspaces }: Pick<Wanted, 'at' | 'keyspaces'>,
+  allowsAbsent = false,
 ): ReturnType<typeof planAt> {
   const known = [...new Set(recordsOf(contents, 'lifetime').map(({ keyspace }) => keyspace))];
   const unknown = keyspaces.find((name) => !known.includes(name));
@@ -135,6 +136,11 @@ function choose(
     throw new KvorumError('unknown_keyspace', `${address} has no keyspace ${unknown}; it has: ${known.join(', ')}`);
   const plan = planAt(contents, at ?? Infinity, keyspaces);
   const spans = restorableSpans(contents, keyspaces);
+  const rewound = rewindSpans(contents, keyspaces).find(([from, to]) => from <= (at ?? Infinity) && (at ?? Infinity) <= to);
+  if (rewound !== undefined) {
+    const detail = `${at === undefined ? 'The newest state' : localText(at)} is inside a rewind, when the keys were a mix of two times`;
+    throw new KvorumError('time_not_archived', `${detail}. ${nearestText(contents, keyspaces, at ?? Infinity)}`);
+  }
   const isCovered =
     at === undefined
       ? damage.length === 0 && (plan.choices.length > 0 || plan.lacking.length === 0)
@@ -154,7 +160,7 @@ function choose(
     throw new KvorumError(damage.length > 0 ? 'archive_damaged' : 'time_not_archived', detail);
   }
   const absent = keyspaces.find((name) => !plan.choices.some(({ keyspace }) => keyspace === name));
-  if (absent === undefined) return plan;
+  if (absent === undefined || allowsAbsent) return plan;
   const detail = `${address} has no keyspace ${absent} at that time. kvorum archive show lists the time before a drop`;
   throw new KvorumError('time_not_archived', detail);
 }

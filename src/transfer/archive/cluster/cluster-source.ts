@@ -148,13 +148,15 @@ async function snapshotOf(response: IncomingMessage): Promise<PartitionSnapshot>
 }
 
 async function catalogOf(response: IncomingMessage): Promise<Catalog> {
-  const body = (await json(response)) as Pick<Catalog, 'cluster' | 'drops' | 'settings'> & Record<string, unknown>;
+  const body = (await json(response)) as Pick<Catalog, 'cluster' | 'drops' | 'rewind' | 'settings'> & Record<string, unknown>;
   return {
     cluster: body.cluster,
     historyId: body['history_id'] as string | null,
     completeMs: Number(body['complete_ms']),
     settings: body.settings,
     drops: body.drops,
+    rewind: body.rewind,
+    hurryUntilMs: Number(body['hurry_until_ms'] ?? 0),
     librariesRevision: Number(body['libraries_revision']),
   };
 }

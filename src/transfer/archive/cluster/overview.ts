@@ -1,7 +1,8 @@
 /** The overview of an archive: its restorable times, gaps, deletions and damage. */
 import { utcText } from '../../../base/time-text.js';
+import { rewindLine } from '../../revert/rewind-text.js';
 import { recordsOf, type Contents, type Deletion } from '../contents.js';
-import { deletionsOf, planAt, restorableSpans } from '../coverage.js';
+import { deletionsOf, planAt, restorableSpans, rewindSpans } from '../coverage.js';
 import { BLOBS, originOf, SEGMENTS } from '../names.js';
 import { neededObjects, surveyArchive, type Survey } from '../survey.js';
 import type { ArchiveTarget } from '../target.js';
@@ -25,6 +26,8 @@ export interface Overview {
   readonly deletions: readonly (Pick<Deletion, 'action' | 'detail' | 'keyspaces'> & {
     readonly before: string;
     readonly only?: readonly string[];
+    /** The command that takes it back; absent if the archive has none of its keyspaces at that time. */
+    readonly rewind?: string;
   })[];
   /** The times of the copies of each leaderless keyspace. */
   readonly copies: Readonly<Record<string, readonly string[]>>;
@@ -40,6 +43,8 @@ function gapsOf(contents: Contents): Overview['gaps'] {
   const names = new Set(recordsOf(contents, 'lifetime').map(({ keyspace }) => keyspace));
   const ofEach = [...names].flatMap((name) => restorableSpans(contents, [name]));
   const edges = [...new Set(ofEach.flatMap(([fromMs, toMs]) => [fromMs, toMs + 1]))].sort((one, other) => one - other);
+  const isRewound = (name: string, atMs: number): boolean =>
+    rewindSpans(contents, [name]).some(([fromMs, toMs]) => fromMs <= atMs && atMs <= toMs);
   return spans.flatMap(([, endMs], at) => {
     const toMs = (spans[at + 1]?.[0] ?? (catalogMs - endMs > OPEN_GAP_MS ? catalogMs + 1 : 0)) - 1;
     if (toMs <= endMs) return [];
@@ -48,18 +53,21 @@ function gapsOf(contents: Contents): Overview['gaps'] {
     return starts.map((fromMs, part) => ({
       from: utcText(fromMs),
       to: utcText((starts[part + 1] ?? toMs + 1) - 1),
-      keyspaces: planAt(contents, fromMs).lacking,
+      keyspaces: [...new Set([...planAt(contents, fromMs).lacking, ...[...names].filter((name) => isRewound(name, fromMs))])],
     }));
   });
 }
 
 function shownDeletion(
+  target: string,
   contents: Contents,
   { action, beforeMs, detail, keyspaces }: Deletion,
 ): Overview['deletions'][number] {
   const { choices, lacking } = planAt(contents, beforeMs);
   const only = keyspaces.filter((name) => choices.some(({ keyspace }) => keyspace === name));
-  return { before: utcText(beforeMs), action, keyspaces, detail, ...(lacking.length > 0 && { only }) };
+  // A rewind of the whole keyspace would take back far more than the deletion of a range.
+  const rewind = only.length > 0 && action !== 'range' && { rewind: rewindLine({ target, atMs: beforeMs, keyspaces: only }) };
+  return { before: utcText(beforeMs), action, keyspaces, detail, ...(lacking.length > 0 && { only }), ...rewind };
 }
 
 /** Lists the target. Unless `found` is from a survey, a missing or cold object causes one, so that no lost time is shown as restorable. */
@@ -86,7 +94,7 @@ export async function overviewOf(target: ArchiveTarget, found: Survey, isSurveye
     bytes,
     restorable: restorableSpans(contents).map(([fromMs, toMs]) => ({ from: utcText(fromMs), to: utcText(toMs) })),
     gaps: gapsOf(contents),
-    deletions: deletionsOf(contents).map((deletion) => shownDeletion(contents, deletion)),
+    deletions: deletionsOf(contents).map((deletion) => shownDeletion(target.address, contents, deletion)),
     copies: Object.fromEntries(copies),
     damage: damage.map(({ message }) => message),
   };

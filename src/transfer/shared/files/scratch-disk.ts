@@ -3,23 +3,14 @@ import { mkdtemp, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { assertDefined } from '../../../base/assert.js';
-import { logIndex, term } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { failureOf } from '../../../base/errors/failure.js';
 import { systemScheduler } from '../../../base/scheduler.js';
-import { UNKNOWN_MEMBERSHIP } from '../../../engines/raft/membership.js';
 import { nodeFileSystem } from '../../../storage/node-file-system.js';
-import type { CheckpointChange, CheckpointMark, CheckpointReader, KeyRange } from '../../../storage/storage.js';
+import type { CheckpointChange, CheckpointReader, KeyRange } from '../../../storage/storage.js';
 import type * as Runs from '../../../storage/runs/index.js';
+import { SCRATCH_MARK } from '../../revert/scratch-map.js';
 import { temporary } from './temporary.js';
-
-/** A placeholder for the checkpoint mark, which only recovery reads: a scratch store is never reopened. */
-const MARK: CheckpointMark = {
-  index: logIndex(0),
-  term: term(0),
-  membership: { index: logIndex(0), membership: UNKNOWN_MEMBERSHIP },
-  meta: new Uint8Array(0),
-};
 
 /** An ordered map of byte strings that may be larger than memory. */
 export interface ScratchStore {
@@ -81,7 +72,7 @@ export class ScratchDisk {
   newStore(): ScratchStore {
     const store = this.newRunStore();
     const write: ScratchStore['write'] = (changes, dropped) =>
-      store.write(MARK, changes, dropped).catch((cause: unknown) => Promise.reject(scratchFailure(cause)));
+      store.write(SCRATCH_MARK, changes, dropped).catch((cause: unknown) => Promise.reject(scratchFailure(cause)));
     return { reader: store, write };
   }
 

@@ -1,0 +1,24 @@
+/** The commands that repeat a rewind, or take it back. */
+import { Buffer } from 'node:buffer';
+import { shellLine } from '../../base/shell.js';
+import { utcText } from '../../base/time-text.js';
+import { visible } from '../../base/visible.js';
+import type { Rewind } from '../../replica/system-control.js';
+
+type Chosen = Pick<Rewind, 'atMs' | 'keyspaces' | 'target'> & Partial<Pick<Rewind, 'prefix'>>;
+
+export function rewindLine({ atMs, keyspaces, prefix = '', target }: Chosen): string {
+  const narrowed = prefix === '' ? [] : [`--prefix=${Buffer.from(prefix, 'latin1').toString()}`];
+  const words = ['restore', target, '--at', utcText(atMs), '--rewind', ...narrowed, '--keyspace', ...keyspaces];
+  return visible(shellLine(['kvorum', ...words]));
+}
+
+/** Whether a rewind of `next` leaves nothing of the `unfinished` one half done. */
+export function finishes(next: Pick<Rewind, 'keyspaces' | 'prefix'>, unfinished: Rewind): boolean {
+  return unfinished.prefix.startsWith(next.prefix) && unfinished.keyspaces.every((name) => next.keyspaces.includes(name));
+}
+
+export function unfinishedText(rewind: Rewind): string {
+  const left = rewind.abandonedMs === null ? 'no key has changed yet' : 'its keys stay a mix of both times';
+  return `A rewind has closed ${rewind.keyspaces.join(', ')}. If its command has died, repeat it: \`${rewindLine(rewind)}\`. To give it up, run \`kvorum keyspace reopen\`: ${left}`;
+}
