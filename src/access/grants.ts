@@ -5,9 +5,13 @@ import { isKeyspaceOrLike } from '../base/databases.js';
 export const ROLES = ['read', 'write', 'admin'] as const;
 export type Role = (typeof ROLES)[number];
 
+/** The roles that a user can be given. `backup` stands beside the others: it copies the whole cluster, and covers no key or channel. */
+export const USER_ROLES = [...ROLES, 'backup'] as const;
+export type UserRole = (typeof USER_ROLES)[number];
+
 /** One permission of a user: a role, optionally limited to a keyspace and a key prefix. */
 export interface Grant {
-  readonly role: Role;
+  readonly role: UserRole;
   /** The keyspace to which the grant is limited; absent means all keyspaces. */
   readonly keyspace?: string;
   /** The key prefix to which the grant is limited; absent means all keys. */
@@ -24,9 +28,25 @@ export interface KeyRights {
   readonly writePrefixes: readonly string[];
 }
 
+/** True for the roles that take neither a keyspace nor a prefix. */
+export function isClusterWide(role: UserRole): boolean {
+  return role === 'admin' || role === 'backup';
+}
+
+export function isBackupGrant({ role }: Grant): boolean {
+  return role === 'backup';
+}
+
+export type KeyGrant = Grant & { readonly role: Role };
+
+/** The grants that cover keys and channels. */
+export function keyGrants(grants: readonly Grant[]): readonly KeyGrant[] {
+  return grants.filter((grant): grant is KeyGrant => !isBackupGrant(grant));
+}
+
 /** The grants that apply to a keyspace. A grant for the default keyspace also covers the undeclared databases. */
-export function grantsIn(grants: readonly Grant[], keyspace: string): readonly Grant[] {
-  return grants.filter((grant) => isKeyspaceOrLike(keyspace, grant.keyspace ?? keyspace));
+export function grantsIn(grants: readonly Grant[], keyspace: string): readonly KeyGrant[] {
+  return keyGrants(grants).filter((grant) => isKeyspaceOrLike(keyspace, grant.keyspace ?? keyspace));
 }
 
 export function rightsIn(grants: readonly Grant[], keyspace: string): KeyRights {

@@ -1,6 +1,6 @@
 import { isMoveKeyOf05 } from '../base/legacy-move-keys.js';
 import { OVERRIDING } from './denied-commands.js';
-import { coversRange, isAdmin, rightsIn, type Grant, type KeyRights } from './grants.js';
+import { coversRange, isAdmin, isBackupGrant, rightsIn, type Grant, type KeyRights } from './grants.js';
 import { channelGrants, UNRESTRICTED, type Restrictions } from './restrictions.js';
 
 /** Stands for the channels in a question about rights. No keyspace has this name, so grants that name a keyspace do not cover them. */
@@ -21,6 +21,8 @@ export class Principal {
   unlimited = false;
   /** True for the role admin. An administrator who is denied a command or a channel is not `unlimited`. */
   isAdmin = false;
+  /** True for the role backup. */
+  backsUp = false;
   /** False once the user or token is gone, so that the client must authenticate again. */
   isKnown = true;
   #grants: readonly Grant[] = [];
@@ -64,6 +66,7 @@ export class Principal {
     this.#grants = grants;
     this.#rights.clear();
     this.isAdmin = isAdmin(grants);
+    this.backsUp = grants.some(isBackupGrant);
     this.unlimited =
       this.isAdmin && denied.length === 0 && (channels?.some(({ prefix }) => prefix === undefined) ?? true);
   }

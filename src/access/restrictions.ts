@@ -1,7 +1,7 @@
 import { coversAllEvents } from '../base/event-channels.js';
 import { allows, type CommandCatalog } from './command-rules.js';
 import { CHANNELS, DENIABLE } from './denied-commands.js';
-import type { Grant } from './grants.js';
+import { keyGrants, type Grant } from './grants.js';
 import type { User } from './users.js';
 
 /** The ways in which a user's rights differ from those of its grants. */
@@ -28,14 +28,14 @@ export function channelsOf({ channels, denied }: Rights): readonly string[] | un
  * keyspace events would reveal the names of all other keys.
  */
 export function channelGrants(grants: readonly Grant[]): readonly Grant[] {
-  return grants.filter(
+  return keyGrants(grants).filter(
     ({ keyspace, prefix = '' }) => keyspace === undefined && (prefix === '' || !coversAllEvents(prefix)),
   );
 }
 
 /** True if the user may publish to its channels. For one with rules about commands and channels, the rules decide alone. */
 export function publishes({ channels, commands, grants }: Rights): boolean {
-  return (commands !== undefined && channels !== undefined) || grants.some(({ role }) => role !== 'read');
+  return (commands !== undefined && channels !== undefined) || keyGrants(grants).some(({ role }) => role !== 'read');
 }
 
 export function restrictionsOf(rights: Rights, catalog: CommandCatalog): Restrictions {

@@ -1,6 +1,6 @@
 import { KvorumError } from '../base/errors/error.js';
 import { CHANNELS } from './denied-commands.js';
-import { isAdmin, type Grant } from './grants.js';
+import { isAdmin, isBackupGrant, type Grant } from './grants.js';
 import type { PasswordHash } from './secrets.js';
 
 export interface User {
@@ -44,9 +44,9 @@ export function managesUsers({ commands, denied = [], disabled, grants, password
   return isAdmin(grants) && hasAllCommands && password !== null && disabled !== true;
 }
 
-/** True if the user has rules that replicas enforce only from ACL_RULES_LEVEL on. */
-export function hasAclRules({ channels, commands }: User): boolean {
-  return channels !== undefined || commands !== undefined;
+/** True if replicas below ACL_RULES_LEVEL would allow the user too much: they ignore its rules, and take the role backup for write. */
+export function needsRulesLevel({ channels, commands, grants }: User): boolean {
+  return channels !== undefined || commands !== undefined || grants.some(isBackupGrant);
 }
 
 export const USERS_MAX = 10_000;

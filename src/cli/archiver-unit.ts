@@ -31,7 +31,7 @@ function nodesOf(hosts: readonly Host[]): string {
 }
 
 function unitOf(cluster: string, hosts: readonly Host[]): string {
-  return `# The continuous archive of ${cluster} (docs/backup.md). It runs on any host with the package and the user kvorum (docs/deploy.md).
+  return `# The continuous archive of ${cluster} (docs/archive.md). It runs on any host with the package and the user kvorum (docs/deploy.md).
 # A second host that runs it is a standby. Fill in archive.env, copy archiver/ and clients/ to the host, and there, as root:
 #   install -D -t ${INSTALLED} -m 600 archiver/archive.env
 #   install -t ${INSTALLED} -m 600 -o kvorum clients/ca.crt clients/${OPERATOR}.crt clients/${OPERATOR}.key
@@ -40,7 +40,7 @@ function unitOf(cluster: string, hosts: readonly Host[]): string {
 # After the certificate is renewed, install it again and restart the service.
 [Unit]
 Description=Kvorum archive of ${cluster}
-Documentation=file:/opt/kvorum/node_modules/kvorum/docs/backup.md
+Documentation=file:/opt/kvorum/node_modules/kvorum/docs/archive.md
 Wants=network-online.target
 # On a host with replicas, the archiver stops before them.
 After=network-online.target kvorum.service
@@ -88,7 +88,7 @@ function environmentOf(cluster: string): string {
 ARCHIVE_TARGET=
 
 # Required once the cluster has users:
-#   kvorum user create archiver --role admin --no-password && kvorum token create archiver
+#   kvorum user create archiver --role backup --no-password && kvorum token create archiver
 #KVORUM_TOKEN=
 
 # The keys of the bucket, unless the host has a role. They must allow to get, put, list and delete objects.

@@ -25,9 +25,9 @@ export function authorizationOf({ password, token, user }: Credentials): string 
   return `Basic ${Buffer.from(`${user}:${password}`).toString('base64')}`;
 }
 
-/** A grant of a role: `read`, `write`, or the cluster-wide `admin`. */
+/** A grant of a role: `read`, `write`, or the cluster-wide `admin` and `backup`. */
 export interface UserGrant {
-  readonly role: 'read' | 'write' | 'admin';
+  readonly role: 'read' | 'write' | 'admin' | 'backup';
   /** Limits the grant to one keyspace. By default it covers all. */
   readonly keyspace?: string;
   /** Limits the grant to keys with this prefix. */

@@ -64,7 +64,7 @@ export const EVICTION_FENCE_LEVEL = 5;
 /** The feature level from which there are renewals, queued locks and registrations (LEASES.md). */
 export const LEASES_LEVEL = 7;
 
-/** The feature level from which a user can have rules about commands and channels, which earlier releases would ignore. */
+/** The feature level from which a user can have rules about commands and channels, or the role backup. */
 export const ACL_RULES_LEVEL = 9;
 
 /** The feature level from which TIME and PUBLISH are calls of their transaction (commands/queued-calls.ts). */

@@ -121,7 +121,7 @@ export function route<const F extends Fields = Fields>(
 ): RouteSpec {
   const { bodyIs, conditional, description, handle, id, needs, open, response, summary, tag } = declared;
   const engineNeed = engineNeedOf(declared);
-  const { isAudited = needs === 'admin' && method !== 'GET' } = declared;
+  const { isAudited = (needs === 'admin' || needs === 'backup') && method !== 'GET' } = declared;
   const fields: readonly (readonly [string, Described | Field<unknown>])[] = Object.entries(declared.fields ?? {});
   const isFirst = (field: Described): boolean => field.path !== undefined && open === undefined;
   const readers = (beforeBody: boolean): readonly Reader[] =>

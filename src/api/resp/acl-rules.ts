@@ -2,7 +2,7 @@
 
 import { allows, isAbout, withRules } from '../../access/command-rules.js';
 import { CHANNELS, DENIABLE, OVERRIDING, withDenied } from '../../access/denied-commands.js';
-import { grantsIn, isAdmin, ROLES, type Grant, type Role } from '../../access/grants.js';
+import { grantsIn, isAdmin, isBackupGrant, keyGrants, ROLES, type Grant, type Role } from '../../access/grants.js';
 import { EVERY_KEYSPACE } from '../../access/principal.js';
 import type { Rights } from '../../access/restrictions.js';
 import type { User } from '../../access/users.js';
@@ -29,6 +29,7 @@ const ALIASES: ReadonlyMap<string, string> = new Map([
 const NOTHING: Selector = { commands: ['-@all'], keys: [], channels: [] };
 const SEVERAL_ROLES =
   'The user has roles that differ by keyspace or prefix: use kvorum user grant and revoke, or reset first';
+const BACKUP_ROLE = 'The user has the role backup: use kvorum user grant and revoke, or reset first';
 
 interface State {
   readonly table: AclCommands;
@@ -51,7 +52,7 @@ export function applyRules(
     table,
     disabled: before === null || before.disabled === true,
     password: undefined,
-    kept: { grants, ...(denied && { denied }), ...(commands && { commands }), ...(channels && { channels }) },
+    kept: { grants: keyGrants(grants), ...(denied && { denied }), ...(commands && { commands }), ...(channels && { channels }) },
     selector: before === null ? NOTHING : null,
   };
   for (const rule of rules) {
@@ -59,7 +60,11 @@ export function applyRules(
     if (problem !== null) return `ERR Error in ACL SETUSER modifier '${shown(rule)}': ${problem}`;
   }
   const words = rules.map((rule) => rule.toLowerCase());
-  const rights = state.selector === null ? state.kept : rightsOf(table, state.selector, words);
+  // No rule stands for the role backup, so rules that restate the user's rights would hide that the role stays.
+  const backup = words.includes('reset') ? [] : grants.filter(isBackupGrant);
+  if (backup.length > 0 && state.selector !== null) return `ERR Error in ACL SETUSER: ${BACKUP_ROLE}`;
+  const kept = { ...state.kept, grants: [...state.kept.grants, ...backup] };
+  const rights = state.selector === null ? kept : rightsOf(table, state.selector, words);
   if (typeof rights === 'string') return `ERR Error in ACL SETUSER: ${rights}`;
   return { user: { name, ...rights, ...(state.disabled && { disabled: true }) }, password: state.password };
 }
@@ -136,7 +141,7 @@ function selectorToEdit({ kept, table }: State): Selector | string {
   if (commands === undefined) return selector;
   // A command that is withheld only for the sake of the keys comes back with all keys, unless a role was revoked meanwhile.
   const stated = statedRules(kept, 'none');
-  const held = isAdmin(grants) ? 'admin' : (grants[0]?.role ?? 'write');
+  const held = isAdmin(grants) ? 'admin' : (keyGrants(grants)[0]?.role ?? 'write');
   return ROLES.indexOf(roleFor(table, stated)) > ROLES.indexOf(held) ? selector : { ...selector, commands: stated };
 }
 

@@ -2,7 +2,7 @@
 
 import { allows, withRules } from '../../access/command-rules.js';
 import { CHANNELS } from '../../access/denied-commands.js';
-import { grantsIn, isAdmin, ROLES, type Grant, type Role } from '../../access/grants.js';
+import { grantsIn, isAdmin, keyGrants, ROLES, type Grant, type Role } from '../../access/grants.js';
 import { channelGrants, channelsOf, type Rights } from '../../access/restrictions.js';
 import type { AclCommands } from './acl-commands.js';
 
@@ -33,7 +33,7 @@ export function statedRules({ commands, denied = [] }: Rights, role: Role | 'non
 
 /** The selector of `rights`, whose grants have one role and apply to the keyspace. */
 function selectorOf(table: AclCommands, rights: Rights, keyspace: string): Selector {
-  const { grants } = rights;
+  const grants = keyGrants(rights.grants);
   const stated = statedRules(rights, grants[0]?.role ?? 'none');
   const permitted = table.permitted(rights, keyspace);
   // Kvorum may permit less than the rules say, as with SCAN for a prefix. Without keys, Redis too refuses a command that names one.

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import { join } from 'node:path';
 import { Argument, Command, Option } from 'commander';
 import { DENIABLE_NAMES } from '../../access/denied-commands.js';
-import { ROLES } from '../../access/grants.js';
+import { USER_ROLES } from '../../access/grants.js';
 import { KvorumError } from '../../base/errors/error.js';
 import type { UserGrant, UserView } from '../../client/users.js';
 import { askPassword, passwordIn } from '../credentials.js';
@@ -74,9 +74,9 @@ function describe({ keyspace, prefix, role }: UserGrant): string {
 }
 
 function roleOf(text: string): UserGrant['role'] {
-  const role = ROLES.find((one) => one === text);
+  const role = USER_ROLES.find((one) => one === text);
   if (role !== undefined) return role;
-  throw new KvorumError('usage', `There is no role ${text}: there are ${ROLES.join(', ')}`);
+  throw new KvorumError('usage', `There is no role ${text}: there are ${USER_ROLES.join(', ')}`);
 }
 
 function grantOf(role: string, { keyspace, prefix }: GrantFlags): UserGrant {
@@ -112,7 +112,7 @@ function createCommand(): Command {
   return addGrantOptions(clientCommand('create', 'Create a user'))
     .alias('add')
     .argument('<name>')
-    .addOption(new Option('--role <role>', 'default: admin for the first user, read for others').choices(ROLES))
+    .addOption(new Option('--role <role>', 'default: admin for the first user, read for others').choices(USER_ROLES))
     .option('--no-password', 'the user has only tokens: kvorum token create')
     .addOption(newPasswordOption())
     .addHelpText(
@@ -161,7 +161,7 @@ function passwdCommand(): Command {
 function grantCommand(): Command {
   return addGrantOptions(clientCommand('grant', 'Grant a role to a user'))
     .argument('<name>')
-    .argument('<role>', ROLES.join(', '))
+    .argument('<role>', USER_ROLES.join(', '))
     .addHelpText('after', '\nExamples:\n  $ kvorum user grant shop write --keyspace carts')
     .action(async (name: string, role: string, flags: GrantFlags, command: Command) => {
       printGrants(command, await clientOf(command).grant(name, grantOf(role, flags)));
@@ -171,7 +171,7 @@ function grantCommand(): Command {
 function revokeCommand(): Command {
   return addGrantOptions(clientCommand('revoke', 'Revoke a grant, named by its role, keyspace and prefix'))
     .argument('<name>')
-    .argument('<role>', ROLES.join(', '))
+    .argument('<role>', USER_ROLES.join(', '))
     .addHelpText('after', '\nExamples:\n  $ kvorum user revoke shop write --keyspace carts')
     .action(async (name: string, role: string, flags: GrantFlags, command: Command) => {
       printGrants(command, await clientOf(command).revoke(name, grantOf(role, flags)));

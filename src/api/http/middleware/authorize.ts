@@ -22,9 +22,9 @@ declare module 'fastify' {
 
 /**
  * The permission that a route requires: none, any user, any user unless metrics are open, the right to read or write
- * the request's keys, or the role admin.
+ * the request's keys, the role backup or admin, or the role admin.
  */
-export type Need = 'nothing' | 'user' | 'metrics' | 'read' | 'write' | 'admin';
+export type Need = 'nothing' | 'user' | 'metrics' | 'read' | 'write' | 'backup' | 'admin';
 
 /** The parts of a route's declaration that authorization uses. */
 interface GuardedRoute {
@@ -141,11 +141,12 @@ function refusalOf(access: AccessControl, principal: Principal, needs: Need): Kv
   if (principal.unlimited || needs === 'nothing' || (needs === 'metrics' && access.openMetrics)) return null;
   if (principal.isNobody || access.isDisabled(principal)) return new KvorumError('unauthenticated');
   if (needs === 'metrics' && principal.isDenied('info')) return deniedCommand('info');
-  if (needs !== 'admin' || (principal.isAdmin && principal.denied.length === 0)) return null;
+  if (needs === 'backup' ? principal.backsUp : needs !== 'admin') return null;
+  if (principal.isAdmin && principal.denied.length === 0) return null;
   // These routes could lift a denial, or drop and overwrite a keyspace.
   const detail = principal.isAdmin
     ? 'This takes an administrator who is denied no command'
-    : 'This takes the role admin';
+    : `This takes the role ${needs === 'backup' ? 'backup or admin' : 'admin'}`;
   return new KvorumError('forbidden', detail);
 }
 

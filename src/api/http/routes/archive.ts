@@ -18,7 +18,7 @@ const CHECKPOINT_MS = 600_000;
 const NAME_CHARACTERS_MAX = 2000;
 
 /** An archiver polls these routes several times a second. */
-const POLLED = { needs: 'admin', isAudited: false, tag: 'admin', operation: 'archive' } as const;
+const POLLED = { needs: 'backup', isAudited: false, tag: 'admin', operation: 'archive' } as const;
 
 const FRAMES = part.responses([400, 404, 503, 504], {
   200: { description: 'Frames', content: { [BYTES]: { schema: { type: 'string', format: 'binary' } } } },
@@ -126,7 +126,7 @@ export const ARCHIVE_ROUTES: readonly RouteSpec[] = [
   }),
   route('GET', '/admin/archive/snapshot', {
     id: 'archiveSnapshot',
-    needs: 'admin',
+    needs: 'backup',
     isAudited: true,
     tag: 'admin',
     summary: 'A fresh checkpoint of a raft or semisync partition, and its position in the log',

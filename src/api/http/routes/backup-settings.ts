@@ -37,7 +37,7 @@ function restoreUsers(exchange: Exchange, users: unknown, tokens: unknown): void
 export const BACKUP_SETTINGS_ROUTES: readonly RouteSpec[] = [
   route('GET', '/admin/backup/settings', {
     id: 'backupSettings',
-    needs: 'admin',
+    needs: 'backup',
     isAudited: true,
     tag: 'admin',
     summary: 'The settings that a backup holds: keyspace options, users and tokens',

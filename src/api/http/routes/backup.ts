@@ -174,7 +174,7 @@ function restore(exchange: Exchange, keyspace: Keyspace, mode: RestoreMode): voi
 export const BACKUP_ROUTES: readonly RouteSpec[] = [
   route('GET', '/admin/backup', {
     id: 'backup',
-    needs: 'admin',
+    needs: 'backup',
     isAudited: true,
     tag: 'admin',
     summary: 'Everything that this replica has of a keyspace, or of one partition, in one moment',
@@ -200,7 +200,7 @@ export const BACKUP_ROUTES: readonly RouteSpec[] = [
   }),
   route('GET', '/admin/backup/collections', {
     id: 'holdsCollections',
-    needs: 'admin',
+    needs: 'backup',
     tag: 'admin',
     summary: 'The kinds of data that a backup may hold',
     description: 'The CLI of 0.9 chooses the format of its file by the answer. With every kind, it writes the newest.',
@@ -212,7 +212,7 @@ export const BACKUP_ROUTES: readonly RouteSpec[] = [
   }),
   route('GET', '/admin/backup/moves', {
     id: 'moveActivity',
-    needs: 'admin',
+    needs: 'backup',
     tag: 'admin',
     summary: 'The MOVE commands out of a keyspace, or out of one partition',
     description: 'A backup compares the answers before and after its snapshots (src/transfer/backup/FORMAT.md).',
@@ -229,7 +229,7 @@ export const BACKUP_ROUTES: readonly RouteSpec[] = [
   }),
   route('POST', '/admin/backup/moves', {
     id: 'pauseMoves',
-    needs: 'admin',
+    needs: 'backup',
     tag: 'admin',
     summary: 'Delay new MOVE commands out of a keyspace, while a backup takes its snapshots',
     fields: {

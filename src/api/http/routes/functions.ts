@@ -2,7 +2,7 @@ import { Buffer } from 'node:buffer';
 import { KvorumError } from '../../../base/errors/error.js';
 import { Libraries, NO_LIBRARIES } from '../../../commands/libraries.js';
 import { functionsOf, mayUseLibraries } from '../../libraries.js';
-import { checkNotDenied } from '../middleware/authorize.js';
+import { checkNotDenied, checkUse } from '../middleware/authorize.js';
 import type { Exchange } from '../exchange.js';
 import { decodeBase64 } from '../format/bytes.js';
 import { member } from '../format/json.js';
@@ -44,12 +44,19 @@ function checkRole({ principal }: Exchange, role: 'read' | 'write'): void {
   throw new KvorumError('forbidden', `Function libraries take the role ${role}, without a keyspace or prefix`);
 }
 
-function list(exchange: Exchange): void {
+/** A backup holds the libraries, so its role reads them without a right to any key. */
+function checkListing(exchange: Exchange): void {
+  if (exchange.principal.backsUp) return;
+  checkUse(exchange, 'read', exchange.router.defaultKeyspace, null);
   checkRole(exchange, 'read');
+}
+
+function list(exchange: Exchange): void {
+  checkListing(exchange);
   const control = functionsOf(exchange.router, 'function list');
   exchange.extendTimeout(TIMEOUT_MS);
   exchange.later(Promise.resolve(control instanceof KvorumError ? null : control.catchUp()), () => {
-    checkRole(exchange, 'read');
+    checkListing(exchange);
     const { all } = control instanceof KvorumError ? NO_LIBRARIES : control.known;
     const libraries = all.map(({ name, source }) => ({ name, code_base64: Buffer.from(source).toString('base64') }));
     exchange.json(200, { libraries });
@@ -85,6 +92,7 @@ export const FUNCTION_ROUTES: readonly RouteSpec[] = [
   route('GET', '/admin/functions', {
     id: 'functionLibraries',
     needs: 'read',
+    uses: () => [],
     tag: 'admin',
     summary: 'The libraries of FUNCTION LOAD, with their code',
     response: part.responses([400], {

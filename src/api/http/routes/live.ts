@@ -1,3 +1,4 @@
+import { keyGrants } from '../../../access/grants.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { ServerContext } from '../context.js';
 import type { Exchange } from '../exchange.js';
@@ -25,7 +26,7 @@ function stream(exchange: Exchange, monitor: ClusterMonitor): void {
   const viewer = new LiveStream(response, request.id, () => ({
     replica: router.self,
     user: principal.user,
-    grants: principal.grants,
+    grants: keyGrants(principal.grants),
     has_users: !access.isOpen,
   }));
   response.once('close', monitor.add(viewer));

@@ -1,5 +1,5 @@
 import { commandsNamed, DENIABLE_NAMES } from '../../../access/denied-commands.js';
-import { ROLES, type Grant, type Role } from '../../../access/grants.js';
+import { isClusterWide, USER_ROLES, type Grant, type UserRole } from '../../../access/grants.js';
 import { tokenId } from '../../../access/secrets.js';
 import type { Token, User } from '../../../access/users.js';
 import { KvorumError } from '../../../base/errors/error.js';
@@ -40,29 +40,29 @@ function commandsIn(exchange: Exchange): readonly string[] {
 const ID = { path: { id: part.TEXT } } as const;
 const PASSWORD = text('password', { writeOnly: true, description: '8 to 512 bytes' });
 
-function roleNamed(name: string | undefined): Role | undefined {
-  const role = ROLES.find((one) => one === name);
+function roleNamed(name: string | undefined): UserRole | undefined {
+  const role = USER_ROLES.find((one) => one === name);
   if (role !== undefined || name === undefined) return role;
-  throw new KvorumError('bad_request', `role must be one of ${ROLES.join(', ')}`);
+  throw new KvorumError('bad_request', `role must be one of ${USER_ROLES.join(', ')}`);
 }
 
-const ROLE = converted(text('role', { enum: ROLES, description: 'Each may do what those before it may' }), roleNamed);
+const ROLE = converted(text('role', { enum: USER_ROLES, description: 'write includes read, and admin all others. backup takes backups and runs archivers' }), roleNamed);
 const GRANT_FIELDS = {
   role: inQueryToo(ROLE),
   keyspace: inQueryToo(text('keyspace', { description: 'Absent: all keyspaces' })),
   prefix: inQueryToo(text('prefix', { description: 'Restricts the grant to keys with this prefix' })),
 } as const;
 
-const ROLE_MISSING = `"role" is missing: one of ${ROLES.join(', ')}`;
+const ROLE_MISSING = `"role" is missing: one of ${USER_ROLES.join(', ')}`;
 
 type GrantValues = ValuesOf<typeof GRANT_FIELDS>;
 
 function grantOf(exchange: Exchange, { keyspace, prefix, role }: GrantValues): Grant {
   if (role === undefined) throw new KvorumError('bad_request', ROLE_MISSING);
-  if (role === 'admin' && (keyspace !== undefined || prefix !== undefined)) {
+  if (isClusterWide(role) && (keyspace !== undefined || prefix !== undefined)) {
     throw new KvorumError(
       'bad_request',
-      'The role admin is about the whole cluster: it takes neither keyspace nor prefix',
+      `The role ${role} is about the whole cluster: it takes neither keyspace nor prefix`,
     );
   }
   if (keyspace !== undefined && keyspaceOrDatabase(exchange.router, keyspace) === undefined) {
@@ -76,7 +76,7 @@ function checkGrantable(exchange: Exchange, { role }: Grant): void {
   const name = idOf(exchange);
   const commands = exchange.access.users.find((user) => user.name === name)?.commands;
   const partial = exchange.access.principalNamed(name)?.restrictions.partial ?? [];
-  if (commands === undefined || (role !== 'admin' && !partial.includes(role))) return;
+  if (commands === undefined || role === 'backup' || (role !== 'admin' && !partial.includes(role))) return;
   const detail = `The ACL rules of ${name} (${commands.join(' ')}) deny a part of the role ${role}: change them with ACL SETUSER`;
   throw new KvorumError('bad_request', detail);
 }

@@ -1,6 +1,6 @@
 import { withRules } from '../../../access/command-rules.js';
 import { withDenied } from '../../../access/denied-commands.js';
-import { isAdmin, sameGrant, type Grant } from '../../../access/grants.js';
+import { isAdmin, isBackupGrant, sameGrant, type Grant } from '../../../access/grants.js';
 import {
   checkedPassword,
   hashPassword,
@@ -11,7 +11,7 @@ import {
 } from '../../../access/secrets.js';
 import {
   checkedUserName,
-  hasAclRules,
+  needsRulesLevel,
   managesUsers,
   TOKENS_MAX,
   USERS_MAX,
@@ -226,8 +226,11 @@ export class UserControl implements Control {
       this.#checkRights();
       const change = next(known);
       if (Object.keys(change).length === 0) return;
-      if (change.put?.some(hasAclRules) === true)
-        await this.#options.requireLevel('A user with these ACL rules', ACL_RULES_LEVEL);
+      const ruled = change.put?.find(needsRulesLevel);
+      if (ruled !== undefined) {
+        const what = ruled.grants.some(isBackupGrant) ? 'The role backup' : 'A user with these ACL rules';
+        await this.#options.requireLevel(what, ACL_RULES_LEVEL);
+      }
       const { operations } = await this.#options.submit(changeOfUsers(revision, known.secret ?? mintSecret(), change));
       const { status } = operations[0] ?? {};
       if (status !== 'created' && status !== 'replaced') continue;

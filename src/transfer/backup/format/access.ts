@@ -1,9 +1,9 @@
 import { Buffer } from 'node:buffer';
 import { isCommandRule } from '../../../access/command-rules.js';
 import { CHANNELS, DENIABLE, withDenied } from '../../../access/denied-commands.js';
-import { ROLES, type Grant } from '../../../access/grants.js';
+import { isClusterWide, USER_ROLES, type Grant } from '../../../access/grants.js';
 import type { PasswordHash } from '../../../access/secrets.js';
-import { checkedUserName, hasAclRules, type Token, type User } from '../../../access/users.js';
+import { checkedUserName, needsRulesLevel, type Token, type User } from '../../../access/users.js';
 import { KvorumError } from '../../../base/errors/error.js';
 
 /** Users and tokens as a backup holds them: with the hashes of their secrets, never the secrets. */
@@ -56,14 +56,14 @@ function isTextOrAbsent(value: unknown): value is string | undefined {
 }
 
 /**
- * A user as backups hold and send it. Earlier releases drop unknown fields, so the grants of a user with denials or ACL rules
+ * A user as backups hold and send it. Earlier releases drop unknown fields, so the grants of a user with denials, ACL rules or the role backup
  * move into one, too: such a release then restores the user without rights, and not without its restrictions.
  */
 export function savedUser(user: User): User {
   const { channels, commands, denied, grants, ...rest } = user;
-  const field = hasAclRules(user) ? 'ruled' : 'restricted';
+  const field = needsRulesLevel(user) ? 'ruled' : 'restricted';
   const saved = { ...rest, grants: [], [field]: { grants, denied, commands, channels } };
-  return denied === undefined && !hasAclRules(user) ? user : saved;
+  return denied === undefined && !needsRulesLevel(user) ? user : saved;
 }
 
 function checkedUser(value: unknown): User {
@@ -101,9 +101,9 @@ function checkedHash(what: string, value: unknown): PasswordHash {
 
 function checkedGrant(what: string, value: unknown): Grant {
   const { keyspace, prefix, role: given } = membersOf(what, value);
-  const role = ROLES.find((each) => each === given);
+  const role = USER_ROLES.find((each) => each === given);
   need(role !== undefined && isTextOrAbsent(keyspace) && isTextOrAbsent(prefix), what);
-  need(role !== 'admin' || (keyspace === undefined && prefix === undefined), what);
+  need(!isClusterWide(role) || (keyspace === undefined && prefix === undefined), what);
   return { role, ...(keyspace !== undefined && { keyspace }), ...(prefix !== undefined && { prefix }) };
 }
 

@@ -21,7 +21,7 @@ export interface SavedAccess extends SavedUsers {
   readonly current: boolean;
   /** True if the cluster can restore users that are denied commands. */
   readonly takes_denials?: true;
-  /** True if the cluster can restore users with rules about commands and channels. */
+  /** True if the cluster can restore users with rules about commands and channels, or with the role backup. */
   readonly takes_rules?: true;
 }
 

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { sameGrant } from '../../../access/grants.js';
 import { hashToken, mintToken } from '../../../access/secrets.js';
-import { hasAclRules, managesUsers, type Token, type User } from '../../../access/users.js';
+import { needsRulesLevel, managesUsers, type Token, type User } from '../../../access/users.js';
 import { checkedUsers, savedUser, type SavedUsers } from '../format/access.js';
 import type { BackupHead } from '../format/documents.js';
 import type { ClusterSettings } from '../format/settings.js';
@@ -57,10 +57,10 @@ export function planUsers(
   const plan = missingIn(target.access, access);
   const { takes_denials: takesDenials = false, takes_rules: takesRules = false } = target.access;
   const restricted = plan.users.filter(
-    (user) => (user.denied !== undefined && !takesDenials) || (hasAclRules(user) && !takesRules),
+    (user) => (user.denied !== undefined && !takesDenials) || (needsRulesLevel(user) && !takesRules),
   );
   if (restricted.length === 0) return plan;
-  const detail = `These users are denied commands or channels, which this cluster cannot enforce: ${namesOf(restricted)}. Upgrade all its replicas, or go without users by --no-users`;
+  const detail = `These users are denied commands or channels, or have the role backup, which this cluster cannot enforce: ${namesOf(restricted)}. Upgrade all its replicas, or go without users by --no-users`;
   throw new KvorumError('unsupported_operation', detail);
 }
 
