@@ -1,7 +1,7 @@
 /** Deletes from the target what the retention no longer needs. */
 import { isOvertaken, namesIn } from './audit.js';
 import { readBlob } from './blobs.js';
-import { SEGMENTS } from './names.js';
+import { originOf, SEGMENTS } from './names.js';
 import { expiryOf, sweep } from './retention.js';
 import type { ArchiveTarget } from './target.js';
 import type { Tenure } from './tenure.js';
@@ -39,15 +39,19 @@ async function dropExpired({ keepMs, target, tenure, writer }: ExpiryOptions): P
 /** Deletes the objects that are no longer needed, until the tenure ends. */
 export async function keepSweeping({ isClaimed, keepMs, target, tenure, writer }: ExpiryOptions): Promise<void> {
   let swept = 0;
+  /** The blobs that the last sweep has spared. One may expire while the first needed segment stays, as in a full target. */
+  let spared: readonly string[] = [];
   const sweepIfDue = async (): Promise<void> => {
     const { needed, stored } = writer;
-    if (stored === null || needed.first <= swept || !isClaimed()) return;
+    const isDue = needed.first > swept || spared.some((name) => !needed.blobs.has(name));
+    if (stored === null || !isDue || !isClaimed()) return;
     if (await isOvertaken(target, stored, await namesIn(target, SEGMENTS)))
       return await tenure.sleep(Math.min(keepMs / 4, EXPIRE_MS_MAX));
     if (!isClaimed()) return;
     writer.forgetBefore(needed.first);
     await sweep(target, needed.first, needed.blobs);
     swept = needed.first;
+    spared = [...needed.blobs].filter((name) => (originOf(`${name}.0`)?.sequence ?? Infinity) < swept);
   };
   for (; !tenure.hasEnded; await tenure.sleep(Math.min(keepMs / 4, SWEEP_MS_MAX)))
     await tenure.retrySlowly('deleting old objects', sweepIfDue);

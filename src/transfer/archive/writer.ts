@@ -73,7 +73,7 @@ export class ArchiveWriter {
   /** True if a change other than the progress of time waits to be stored. */
   #isUrgent = true;
   #count = 0;
-  /** The last full segment of this tenure, and the bytes since; null if the next one must be full. */
+  /** The last full segment of this tenure, and the bytes of its entries and of the later segments; null if the next one must be full. */
   #full: { readonly sequence: number; bytes: number } | null = null;
   #previousFull = 0;
   /** The full segment at which readers begin. */
@@ -255,9 +255,9 @@ export class ArchiveWriter {
       blocks: this.#blocks,
     });
     this.#changed.clear();
-    [this.#blocks, this.#blockBytes, this.#isUrgent] = [[], 0, false];
-    if (isFull) [this.#full, this.#previousFull] = [{ sequence, bytes: 0 }, sequence];
+    if (isFull) [this.#full, this.#previousFull] = [{ sequence, bytes: this.#blockBytes }, sequence];
     else last.bytes += object.length;
+    [this.#blocks, this.#blockBytes, this.#isUrgent] = [[], 0, false];
     await put(name, object);
     if (isFull) this.#storedFull = sequence;
     this.#stored = contents;

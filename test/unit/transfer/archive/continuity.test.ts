@@ -510,6 +510,23 @@ t.test('a target without any room is freed by a shorter retention', async (t) =>
   t.strictSame([names.filter((name) => !archived.objects.has(name)), archived.warnings], [[], '']);
 });
 
+t.test('a full target is freed of the entries in its last full segment', async (t) => {
+  const archived = await Archived.start(t, { replicas: 1 });
+  await archived.stop();
+  // The first segment of a tenure is full, and these writes wait for it.
+  for (let count = 0; count < 3; count++) await archived.put('default', randomBytes(500_000));
+  await submitted(archived.router.keyspace('default')!, commandOf([['flushdb']]));
+  void archived.run(undefined, { tuning: { busyMs: 300, idleMs: 300, chainMs: 2000 } });
+  await archived.cluster.sleep(8000);
+  await archived.stop();
+  archived.quota = archived.bytes;
+  t.ok(archived.quota > 1_500_000);
+  void archived.run(2000, { shortenFromMs: 7 * DAY_MS });
+  await archived.cluster.until('the room', () => archived.bytes < 500_000);
+  await archived.put('default');
+  t.strictSame(await archived.keysAt(await archived.caughtUp(), Infinity), new Set(['key-3-']));
+});
+
 t.test('refused deletions are a warning, and are repeated with long pauses', async (t) => {
   const archived = await Archived.start(t, { replicas: 1 });
   await archived.stop();
