@@ -118,7 +118,8 @@ t.test('it runs the archiver on request, for a bucket or a volume', WITH_HELM, a
     [replicas, strategy, selector.matchLabels, template.spec.serviceAccountName],
     [2, undefined, labels, 'role'],
   );
-  t.strictSame(container.command, ['kvorum', 'archive', 'run', 's3://b/shop', '--keep', '30d']);
+  t.notMatch(JSON.stringify(container), /auth|admin/, "the archiver's container lacks the administrator's password");
+  t.strictSame(container.command.slice(3), ['kvorum', 'archive', 'run', 's3://b/shop', '--keep', '30d']);
   t.strictSame(container.envFrom, [{ secretRef: { name: 's3' } }]);
   const replica = find(manifests, 'StatefulSet').spec.template;
   t.strictSame(template.spec.securityContext, replica.spec.securityContext);
@@ -130,7 +131,7 @@ t.test('it runs the archiver on request, for a bucket or a volume', WITH_HELM, a
   const { spec } = find(await helm.render(OWN_SECRETS, '--set=archive.claimName=disk'), 'Deployment', 'kv-archive');
   t.strictSame(spec.strategy, { type: 'Recreate' });
   t.strictSame(spec.template.spec.volumes.at(-1), { name: 'archive', persistentVolumeClaim: { claimName: 'disk' } });
-  t.strictSame(spec.template.spec.containers[0].command.slice(3), ['/archive/kv'], 'no default shortens the retention');
+  t.strictSame(spec.template.spec.containers[0].command.slice(6), ['/archive/kv'], 'no default shortens the retention');
 
   await t.rejects(helm.render(bucket, '--set=archive.claimName=disk'), /not both/);
   await t.rejects(helm.render('--set=archive.keep=7'), /specifications of the schema/);
@@ -188,6 +189,10 @@ t.test(
     t.hasStrict(await https({ ...target, cert, key, path: '/kv/greeting' }), { status: 401 }, 'data needs a login too');
 
     const archiving = find(manifests, 'Deployment', 'kv-archive').spec.template.spec;
+    // The second run is that of a restart or a standby.
+    for (const _run of [1, 2]) await pods.start('archive', { ...archiving, containers: archiving.initContainers });
+    t.matchStrict(await kvorum('user', 'list'), /^kvorum-archive +backup +yes/m);
+    t.equal(readFileSync(join(folder, 'archive/etc/kvorum/login/user'), 'utf8'), 'kvorum-archive\n');
     const archiver = pods.start('archive', archiving);
     const exported = ['kvorum', 'export', '/archive/kv'];
     await retryUntil('the archive', async () =>

@@ -111,33 +111,47 @@ volumes:
   - { name: client, secret: { secretName: {{ include "kvorum.clientSecret" . | quote }} } }
 {{- end }}
 
-{{/* The shared container fields. Ends in the mounts. */}}
-{{- define "kvorum.container" -}}
+{{/* The fields of a container without the administrator's password. Ends in the mounts. */}}
+{{- define "kvorum.clientContainer" -}}
 image: "{{ .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}"
 imagePullPolicy: {{ .Values.image.pullPolicy }}
 securityContext: { allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: { drop: [ALL] } }
 volumeMounts:
   - { name: tmp, mountPath: /tmp }
-  - { name: auth, mountPath: /etc/kvorum/auth, readOnly: true }
   - { name: client, mountPath: /etc/kvorum/client, readOnly: true }
 {{- end }}
 
-{{/* Connects the kvorum command of a job. It names the pods, because the Service omits unready ones. */}}
-{{- define "kvorum.commandEnv" -}}
+{{/* The fields of the other containers. Ends in the mounts. */}}
+{{- define "kvorum.container" -}}
+{{ include "kvorum.clientContainer" . }}
+  - { name: auth, mountPath: /etc/kvorum/auth, readOnly: true }
+{{- end }}
+
+{{/* Names the pods, because the Service omits unready ones. */}}
+{{- define "kvorum.nodeEnv" -}}
 {{- $nodes := list }}
 {{- range (include "kvorum.topology" . | fromYaml).replicas }}
   {{- $nodes = append $nodes (print "https://" .http.advertise) }}
 {{- end -}}
 - { name: KVORUM_NODE, value: {{ join "," $nodes | quote }} }
+{{- end }}
+
+{{/* Connects the kvorum command of a job. */}}
+{{- define "kvorum.commandEnv" -}}
+{{ include "kvorum.nodeEnv" . }}
 {{ include "kvorum.adminEnv" . }}
+{{- end }}
+
+{{- define "kvorum.certificateEnv" -}}
+- { name: KVORUM_CA, value: /etc/kvorum/client/ca.crt }
+- { name: KVORUM_CERT, value: /etc/kvorum/client/tls.crt }
+- { name: KVORUM_KEY, value: /etc/kvorum/client/tls.key }
 {{- end }}
 
 {{- define "kvorum.adminEnv" -}}
 {{- $set := dict "name" (include "kvorum.name" .) "domain" (include "kvorum.podDomain" .) "ports" .Values.ports -}}
 - { name: STATEFUL_SET, value: {{ toJson $set | quote }} }
-- { name: KVORUM_CA, value: /etc/kvorum/client/ca.crt }
-- { name: KVORUM_CERT, value: /etc/kvorum/client/tls.crt }
-- { name: KVORUM_KEY, value: /etc/kvorum/client/tls.key }
+{{ include "kvorum.certificateEnv" . }}
 - { name: KVORUM_USER, value: admin }
 - { name: KVORUM_PASSWORD_FILE, value: /etc/kvorum/auth/password }
 {{- end }}

@@ -19,6 +19,7 @@ spec:
         app.kubernetes.io/component: archive
     spec:
       {{- include "kvorum.pod" . | nindent 6 }}
+        - { name: login, emptyDir: { medium: Memory } }
         {{- with $archive.claimName }}
         - { name: archive, persistentVolumeClaim: { claimName: {{ quote . }} } }
         {{- end }}
@@ -26,13 +27,30 @@ spec:
       serviceAccountName: {{ quote . }}
       {{- end }}
       terminationGracePeriodSeconds: 60
+      initContainers:
+        - name: login
+          {{- include "kvorum.container" . | nindent 10 }}
+            - { name: login, mountPath: /etc/kvorum/login }
+          command:
+            - node
+            - --input-type=module
+            - --eval
+            - | {{- .Files.Get "files/archive-login.mjs" | trim | nindent 14 }}
+          env:
+            - { name: LOGIN, value: /etc/kvorum/login }
+            {{- include "kvorum.commandEnv" . | nindent 12 }}
+          resources: {{ $archive.resources | default dict | toJson }}
       containers:
         - name: archive
-          {{- include "kvorum.container" . | nindent 10 }}
+          {{- include "kvorum.clientContainer" . | nindent 10 }}
+            - { name: login, mountPath: /etc/kvorum/login, readOnly: true }
             {{- if $archive.claimName }}
             - { name: archive, mountPath: /archive }
             {{- end }}
           command:
+            - sh
+            - -euc
+            - 'read -r KVORUM_USER < "$LOGIN/user"; export KVORUM_USER; exec kvorum "$@"'
             - kvorum
             - archive
             - run
@@ -45,7 +63,11 @@ spec:
             - --shorten-from
             - {{ quote . }}
             {{- end }}
-          env: {{- include "kvorum.commandEnv" . | nindent 12 }}
+          env:
+            - { name: LOGIN, value: /etc/kvorum/login }
+            - { name: KVORUM_PASSWORD_FILE, value: /etc/kvorum/login/password }
+            {{- include "kvorum.nodeEnv" . | nindent 12 }}
+            {{- include "kvorum.certificateEnv" . | nindent 12 }}
           {{- with $archive.existingSecret }}
           envFrom: [{ secretRef: { name: {{ quote . }} } }]
           {{- end }}

@@ -52,7 +52,12 @@ export function applyRules(
     table,
     disabled: before === null || before.disabled === true,
     password: undefined,
-    kept: { grants: keyGrants(grants), ...(denied && { denied }), ...(commands && { commands }), ...(channels && { channels }) },
+    kept: {
+      grants: keyGrants(grants),
+      ...(denied && { denied }),
+      ...(commands && { commands }),
+      ...(channels && { channels }),
+    },
     selector: before === null ? NOTHING : null,
   };
   for (const rule of rules) {

@@ -46,7 +46,13 @@ function roleNamed(name: string | undefined): UserRole | undefined {
   throw new KvorumError('bad_request', `role must be one of ${USER_ROLES.join(', ')}`);
 }
 
-const ROLE = converted(text('role', { enum: USER_ROLES, description: 'write includes read, and admin all others. backup takes backups and runs archivers' }), roleNamed);
+const ROLE = converted(
+  text('role', {
+    enum: USER_ROLES,
+    description: 'write includes read, and admin all others. backup takes backups and runs archivers',
+  }),
+  roleNamed,
+);
 const GRANT_FIELDS = {
   role: inQueryToo(ROLE),
   keyspace: inQueryToo(text('keyspace', { description: 'Absent: all keyspaces' })),

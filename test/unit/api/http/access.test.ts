@@ -2,13 +2,13 @@ import t from 'tap';
 import type { Logger } from '../../../../src/base/logger.js';
 import { FakeFeed } from '../../../fixtures/fake-feed.js';
 import { createHttpApp, type Method } from '../../../fixtures/http-app.js';
-import { accessWith, basic, tokenOf, USERS } from '../../../fixtures/users.js';
+import { accessWith, basic, tokenOf, USERS, userWith } from '../../../fixtures/users.js';
 
 const lines: (readonly [event: string, fields: unknown])[] = [];
 const write = (event: string, fields?: unknown): void => void lines.push([event, fields]);
 const logger: Logger = { debug: write, info: write, warn: write, error: write };
 const { text: token, token: kept } = tokenOf('reader');
-const access = accessWith({ users: USERS, tokens: [kept], secret: 'x' });
+const access = accessWith({ users: [...USERS, userWith('archiver', { role: 'backup' })], tokens: [kept], secret: 'x' });
 const app = await createHttpApp({ access, logger });
 t.teardown(() => app.close());
 
@@ -88,6 +88,29 @@ t.test('every path says what it needs, and refuses strangers', async (t) => {
       );
     }
   }
+});
+
+t.test('the role backup reaches the routes of archivers and backups, and no key', async (t) => {
+  const { paths } = (await app.ask('GET', '/openapi.json')).json as { paths: Record<string, Record<string, unknown>> };
+  for (const [path, operations] of Object.entries(paths)) {
+    if (!path.startsWith('/admin/')) continue;
+    for (const method of Object.keys(operations)) {
+      const isRefused = async (who: string): Promise<boolean> => {
+        const url = path.replaceAll(/\{\w+\}/g, 'x');
+        return (await app.ask(method.toUpperCase() as Method, url, { headers: basic(who) })).status === 403;
+      };
+      const isOwn = /^\/admin\/(archive\/|backup)/.test(path);
+      if (isOwn || (await isRefused('writer')))
+        t.strictSame([await isRefused('archiver'), await isRefused('writer')], [!isOwn, true], `${method} ${path}`);
+    }
+  }
+  const statusOf = async (method: Method, url: string, body?: object): Promise<number> =>
+    (await app.ask(method, url, { headers: basic('archiver'), ...(body && { body }) })).status;
+  t.equal(await statusOf('GET', '/admin/functions'), 200);
+  t.equal(await statusOf('POST', '/admin/functions', { libraries: [] }), 403);
+  t.equal(await statusOf('GET', '/kv/x'), 403);
+  t.equal(await statusOf('PUT', '/kv/x', { value: '1' }), 403);
+  t.equal(await statusOf('DELETE', '/range?all=true'), 403);
 });
 
 t.test('how a client says who it is', async (t) => {

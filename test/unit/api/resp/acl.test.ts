@@ -4,6 +4,7 @@ import type { User } from '../../../../src/access/users.js';
 import { applyRules } from '../../../../src/api/resp/acl-rules.js';
 import { COMMANDS } from '../../../../src/api/resp/commands/registry.js';
 import { assertDefined } from '../../../../src/base/assert.js';
+import { checkedUsers, savedUser } from '../../../../src/transfer/backup/format/access.js';
 import { openRespSession } from '../../../fixtures/resp-session.js';
 import { accessWith, tokenOf, USERS, userWith } from '../../../fixtures/users.js';
 import { VirtualCluster } from '../../../fixtures/virtual-cluster.js';
@@ -170,6 +171,28 @@ function after(before: User | null, ...calls: readonly string[]): unknown {
   } = assertDefined(user, 'a rule was applied');
   return rights;
 }
+
+t.test('the role backup gives no command on keys or channels, and only reset takes it away', async (t) => {
+  const archiver = userWith('archiver', { role: 'backup' });
+  const { text, token } = tokenOf('archiver');
+  const { expect } = await openRespSession(t, { access: accessWith({ users: [...USERS, archiver], tokens: [token] }) });
+  const refused = [
+    'GET x',
+    'SET x 1',
+    'FLUSHALL',
+    'PUBLISH news 1',
+    'SUBSCRIBE news',
+    'EVAL return 0',
+    'ACL SETUSER x',
+  ];
+  await expect([[`AUTH archiver ${text}`, '+OK\r\n'], ...refused.map((line) => [line, /^-NOPERM/] as const)]);
+  const edited = (...rules: string[]): unknown => applyRules(COMMANDS.acl, 'archiver', archiver, rules);
+  t.hasStrict(edited('off'), { user: { disabled: true, grants: [{ role: 'backup' }] } });
+  t.matchStrict(edited('-@all'), /has the role backup/);
+  t.strictSame(after(archiver, 'reset ~* &* +@all'), { grants: [{ role: 'admin' }] });
+  t.strictSame(savedUser(archiver).grants, [], 'a release that lacks the role restores no right');
+  t.strictSame(checkedUsers([savedUser(archiver)], []).users[0]?.grants, archiver.grants);
+});
 
 t.test('rules become roles where those say the same, or are refused', async (t) => {
   t.strictSame(after(null, 'on >password1 ~* &* +@all'), { grants: [{ role: 'admin' }] });
