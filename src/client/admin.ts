@@ -84,6 +84,8 @@ export interface RestoredItems {
   readonly expired: number;
   /** With `missing`, the number of keys that existed. */
   readonly kept?: number;
+  /** The keys that `kept` counts, in base64. A replica of 0.9 does not name them. */
+  readonly keptKeysBase64?: readonly string[];
 }
 
 /**
@@ -189,11 +191,18 @@ export class AdminClient {
     const route = options.missing === true ? '/admin/restore/missing' : '/admin/restore';
     const path = `${route}${query({ keyspace, load: options.load, importing: options.importing === true ? 'true' : undefined })}`;
     // The request is idempotent, so it is retried on any replica like a read.
-    const { expired, kept, keys } = await this.requests.call(
-      { kind: 'read', method: 'POST', path, bytes: items },
-      options,
-    );
-    return { keys: Number(keys), expired: Number(expired), ...(kept !== undefined && { kept: Number(kept) }) };
+    const {
+      expired,
+      kept,
+      kept_keys_base64: names,
+      keys,
+    } = await this.requests.call({ kind: 'read', method: 'POST', path, bytes: items }, options);
+    return {
+      keys: Number(keys),
+      expired: Number(expired),
+      ...(kept !== undefined && { kept: Number(kept) }),
+      ...(Array.isArray(names) && { keptKeysBase64: names as string[] }),
+    };
   }
 
   /** One step of `kvorum import --follow`, which a compare-and-swap makes idempotent. */

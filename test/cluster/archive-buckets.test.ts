@@ -45,7 +45,8 @@ for (const program of S3_SERVERS) {
     t.notOk(`${archiver.stdout}${archiver.stderr}`.includes(SECRET_KEY));
 
     t.hasStrict(await run(['archive', 'verify', TARGET], { env }), { exit: 0 });
-    t.hasStrict(await run(['restore', TARGET, '--at', deletions[0]?.before ?? '', '--missing'], { env }), { exit: 0 });
+    const restored = await run(['restore', TARGET, '--at', deletions[0]?.before ?? '', '--missing'], { env });
+    t.matchStrict(restored, { exit: 2, stdout: /^differs in default \(another value\): rewritten\n2 keys restored/ });
     t.equal(await redis.ask('GET', 'in-snapshot'), '$3\r\nold\r\n');
     t.equal(await redis.ask('HGET', 'in-log', 'field'), '$3\r\nold\r\n');
     t.equal(await redis.ask('GET', 'rewritten'), '$3\r\nnew\r\n');

@@ -101,7 +101,8 @@ t.test('an archive undoes mistakes, and restores a lost cluster', async (t) => {
 
   await t.test('--missing undoes the flush, and brings no lock back', async (t) => {
     const restored = await kvorum('restore', target, '--at', before('flush'), '--missing', '--keyspace', 'default');
-    t.matchStrict(restored, { exit: 0, stderr: /Locks and registrations are left out \(1\)/ });
+    t.matchStrict(restored, { exit: 2, stderr: /Locks and registrations are left out \(1\)/ });
+    t.strictSame(restored.stdout.match(/^differs.*/gm), ['differs in default (another value): user:2']);
     const expected = ['list=list', 'user:1=in the snapshot', 'user:2=newer', 'user:3=just before the flush'];
     t.strictSame(valuesOf(await kvorum('export', '--keyspace', 'default')), expected);
   });

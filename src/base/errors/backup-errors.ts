@@ -56,6 +56,16 @@ export const BACKUP_ERRORS = {
       'A pause of 4 minutes, a flush or a forced promotion has discarded them. The destination key is unchanged: ' +
       'repeat the restore, import, MOVE or COPY.',
   },
+  kept_keys_differ: {
+    title: 'The restore keeps keys that differ from their saved state',
+    http: 409,
+    resp: 'ERR',
+    exit: 2,
+    retry: 'never',
+    help:
+      'The listed keys lack their saved content, such as the old jobs of a queue. `kvorum export` shows it, and ' +
+      '--overwrite with --prefix puts it back in place of the newer writes.',
+  },
   keyspace_not_empty: {
     title: 'The keyspace holds keys already',
     http: 409,

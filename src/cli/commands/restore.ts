@@ -1,16 +1,19 @@
 import { Option, type Command } from 'commander';
 import { KvorumError } from '../../base/errors/error.js';
+import { shellWord } from '../../base/shell.js';
 import type { KvorumClient } from '../../client/client.js';
 import { withSources } from '../../transfer/archive/cluster/sources.js';
 import { readChain, type BackupChain, type NamedFile } from '../../transfer/backup/backup-chain.js';
 import type { BackupSummary } from '../../transfer/backup/format/checker.js';
-import { restoreBackup, type Restored } from '../../transfer/backup/restore/restore-backup.js';
+import { restoreBackup, type Restored, type RestoreOptions } from '../../transfer/backup/restore/restore-backup.js';
 import { keyspaceMeant } from '../../transfer/backup/restore/restore-databases.js';
+import { planRestore } from '../../transfer/backup/restore/restore-plan.js';
 import { RestoreLogin } from '../../transfer/backup/restore/restore-users.js';
 import { bytesText } from '../../transfer/shared/progress.js';
 import { prefixOption } from '../key-prefix.js';
 import { printJson } from '../output/json.js';
 import { ProgressLine } from '../output/progress-line.js';
+import { DifferingKeys, planText } from '../output/restore-report.js';
 import { visible } from '../output/visible.js';
 import { atOption } from '../times.js';
 import { librariesText, partsTable, summaryText, userCounts, usersText } from './backup.js';
@@ -19,6 +22,8 @@ import { clientCommand, clientOf, wantsJson, wholeNumber } from './client-comman
 const HELP = `
 List the full backup first, then its incremental backups in order. All files are verified before anything is written.
 Missing keyspaces and function libraries are created. An interrupted restore can be repeated with --overwrite.
+--missing lists the keys that it keeps although they differ, and then exits with 2. If the source has several keyspaces, it
+needs --keyspace or --prefix.
 A cluster without users gets the users and tokens of the backup before the first key. Revisions, and thus fencing tokens, continue
 above any that the old cluster can have issued.
 
@@ -26,13 +31,14 @@ Examples:
   $ kvorum restore monday.backup --verify
   $ kvorum restore monday.backup
   $ kvorum restore monday.backup tuesday.backup wednesday.backup
-  $ kvorum restore monday.backup --missing --prefix user:
+  $ kvorum restore monday.backup --missing --prefix user: --dry-run
   $ kvorum restore monday.backup --keyspace carts --into carts-of-monday
   $ kvorum restore s3://bucket/shop --at 2027-03-02T14:02:59Z --rewind
   $ zstd -dc monday.backup.zst | kvorum restore -`;
 
 interface RestoreFlags {
   readonly verify?: boolean;
+  readonly dryRun?: boolean;
   readonly at?: number;
   readonly keyspace?: readonly string[];
   readonly into?: string;
@@ -55,6 +61,7 @@ export function restoreCommand(): Command {
     .argument('<file...>', 'files from kvorum backup (- for stdin), or the target of kvorum archive run')
     .addOption(atOption())
     .option('--verify', 'only verify the files and show their contents')
+    .addOption(new Option('--dry-run', 'print the plan, and write nothing').conflicts('verify'))
     .option('--keyspace <name...>', 'restore only these keyspaces')
     .option('--into <name>', 'restore a single keyspace under this name, or into this Redis database')
     .addOption(
@@ -64,9 +71,11 @@ export function restoreCommand(): Command {
     )
     .option('--overwrite', 'allow non-empty keyspaces: keys in the backup lose their newer writes, others are kept')
     .addOption(
-      new Option('--rewind', 'make the keyspaces exactly what they were at --at: newer keys go, and clients pause meanwhile').conflicts(['missing', 'overwrite', 'into', 'verify', 'users', 'keys', 'bumpRevision']),
+      new Option(
+        '--rewind',
+        'make the keyspaces exactly what they were at --at: newer keys go, and clients pause meanwhile',
+      ).conflicts(['missing', 'overwrite', 'into', 'verify', 'users', 'keys', 'bumpRevision']),
     )
-    .option('--dry-run', 'print the plan, and change nothing')
     .addOption(prefixOption())
     .option('--users', 'add missing users and tokens, also with --keyspace or to a cluster that has users')
     .option('--no-users', 'restore no users and tokens')
@@ -111,7 +120,8 @@ async function run(
     const into = flags.into === undefined ? undefined : await keyspaceMeant(login.client(), flags.into);
     const names = new Map(chosen.map((name) => [name, into ?? name]));
     const expected = summary.parts.reduce((sum, { keys, keyspace }) => sum + (names.has(keyspace) ? keys : 0), 0);
-    const restored = await restoreBackup(chain, login, {
+    const differing = new DifferingKeys(wantsJson(command));
+    const options: RestoreOptions = {
       names,
       isWhole,
       overwrite: flags.overwrite === true,
@@ -126,10 +136,20 @@ async function run(
       },
       onProtected: () => progress.line(PROTECTED),
       onProgress: (done) => progress.show(() => `${done}${flags.prefix === undefined ? ` of ${expected}` : ''} keys`),
-    });
+      onDiffering: (keyspace, key, kind) => {
+        progress.end();
+        differing.add(keyspace, key, kind);
+      },
+    };
+    if (flags.dryRun === true) {
+      const plan = await planRestore(chain, login, options);
+      progress.end();
+      return differing.end({ dry_run: true, ...plan, warnings }, planText(plan), true);
+    }
+    const restored = await restoreBackup(chain, login, options);
     progress.end();
-    if (wantsJson(command)) printJson({ ...restored, keyspaces: [...names.values()], warnings });
-    else process.stdout.write(resultText(restored, progress.seconds));
+    const result = { ...restored, keyspaces: [...names.values()], warnings };
+    differing.end(result, resultText(restored, progress.seconds), false);
   } finally {
     progress.end();
   }
@@ -171,7 +191,10 @@ function showSummary(command: Command, { summary, warnings = [] }: BackupChain, 
   );
 }
 
-function chosenIn({ keyspaces }: BackupSummary, { into, keyspace }: RestoreFlags): readonly string[] {
+function chosenIn(
+  { keyspaces }: BackupSummary,
+  { into, keys, keyspace, missing, prefix }: RestoreFlags,
+): readonly string[] {
   const unknown = keyspace?.find((name) => !keyspaces.includes(name));
   if (unknown !== undefined) {
     const detail = `The backup has no keyspace ${unknown}; it has: ${keyspaces.join(', ')}`;
@@ -183,6 +206,11 @@ function chosenIn({ keyspaces }: BackupSummary, { into, keyspace }: RestoreFlags
       'usage',
       `--into takes one keyspace, and these are ${chosen.length}: choose one with --keyspace`,
     );
+  }
+  if (missing === true && keys && chosen.length > 1 && (keyspace ?? prefix) === undefined) {
+    const all = keyspaces.map(shellWord).join(' ');
+    const detail = `--missing would bring back the deleted keys of ${chosen.length} keyspaces. Choose those that lost keys with --keyspace or --prefix. For all of them, as after an interrupted restore, add --keyspace ${all}`;
+    throw new KvorumError('usage', detail);
   }
   return chosen;
 }

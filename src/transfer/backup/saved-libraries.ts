@@ -14,25 +14,39 @@ export async function librariesOf(client: KvorumClient): Promise<readonly SavedL
   return libraries.map(({ code, name }) => ({ name, code_base64: Buffer.from(code).toString('base64') }));
 }
 
-/** Loads the libraries that the cluster lacks, and with `overwrite` those that differ. Resolves to their names. */
-export async function restoreLibraries(
+interface LibraryOptions {
+  readonly overwrite: boolean;
+  readonly warn: Warn;
+}
+
+/** The libraries that the cluster lacks, and with `overwrite` those that differ. */
+export async function librariesToLoad(
   client: KvorumClient,
   saved: readonly SavedLibrary[],
-  { overwrite, warn }: { readonly overwrite: boolean; readonly warn: Warn },
-): Promise<readonly string[]> {
+  { overwrite, warn }: LibraryOptions,
+): Promise<readonly SavedLibrary[]> {
   if (saved.length === 0) return [];
   const present = new Map((await librariesOf(client)).map((library) => [library.name, library.code_base64]));
   const differing = saved.filter((library) => present.get(library.name) !== library.code_base64);
   const kept = overwrite ? [] : differing.filter(({ name }) => present.has(name));
   for (const { name } of kept)
     warn(`Function library ${name} exists with other code, and is kept: --overwrite replaces it.`);
-  const codes = differing.filter((each) => !kept.includes(each)).map((each) => Buffer.from(each.code_base64, 'base64'));
+  return differing.filter((each) => !kept.includes(each));
+}
+
+/** Loads `librariesToLoad`, and resolves to their names. */
+export async function restoreLibraries(
+  client: KvorumClient,
+  saved: readonly SavedLibrary[],
+  options: LibraryOptions,
+): Promise<readonly string[]> {
+  const codes = (await librariesToLoad(client, saved, options)).map((each) => Buffer.from(each.code_base64, 'base64'));
   if (codes.length === 0) return [];
   try {
     return await withRetries(RETRY_TIMEOUT_MS, () => client.loadFunctionLibraries(codes));
   } catch (error) {
     if (!isKvorumError(error) || !REFUSALS.has(error.code)) throw error;
-    warn(`${codes.length} function libraries are not restored: ${error.message}`);
+    options.warn(`${codes.length} function libraries are not restored: ${error.message}`);
     return [];
   }
 }

@@ -176,7 +176,10 @@ class FrameRestore implements WriteWaiter {
   #done(): void {
     if (--this.#waiting > 0) return;
     const [exchange, error] = [this.#exchange, this.#failure ?? this.#gapError()];
-    const kept = this.#mode.isMissingOnly === true && { kept: this.#kept.size };
+    const kept = this.#mode.isMissingOnly === true && {
+      kept: this.#kept.size,
+      kept_keys_base64: Array.from(this.#kept, (key) => Buffer.from(key, 'latin1').toString('base64')),
+    };
     if (error !== null) exchange.run(() => failOrForward(exchange, this.#keyspace, 'write', error));
     else exchange.json(200, { keys: this.#keys, expired: this.#expired, ...kept });
   }

@@ -270,7 +270,12 @@ export const BACKUP_ROUTES: readonly RouteSpec[] = [
     fields: { keyspace: KEYSPACE, load: LOAD },
     bodyBytes: 'batch',
     response: part.responses([400, 404, 409, 413, 415, 503, 504], {
-      200: part.json('Each key is written or kept', { keys: part.COUNT, expired: part.COUNT, kept: part.COUNT }),
+      200: part.json('Each key is written or kept', {
+        keys: part.COUNT,
+        expired: part.COUNT,
+        kept: part.COUNT,
+        kept_keys_base64: part.list(part.TEXT),
+      }),
     }),
     handle: (exchange, { keyspace, load }) => restore(exchange, keyspace, { load, isMissingOnly: true }),
   }),

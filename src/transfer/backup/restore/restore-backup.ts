@@ -1,7 +1,7 @@
 import { Buffer } from 'node:buffer';
 import { hasLeader } from '../../../base/engines.js';
 import type { BackupItem } from '../format/items.js';
-import { keyspaceIn } from '../format/settings.js';
+import { keyspaceIn, type ClusterSettings } from '../format/settings.js';
 import { systemClock } from '../../../base/clock.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { RestoredItems } from '../../../client/admin.js';
@@ -9,7 +9,6 @@ import type { KvorumClient } from '../../../client/client.js';
 import { hasReleasedForm } from '../../../kv/locks.js';
 import { itemsOf, type BackupChain } from '../backup-chain.js';
 import { collectionRefusal } from '../../shared/collection-support.js';
-import type { RestoringClient } from '../../shared/cluster/frame-sender.js';
 import { isCheckpointItem, keyspacesMarkedBy05, UNFINISHED_05 } from '../../import/follow/legacy/marks.js';
 import {
   compareGrants,
@@ -27,8 +26,9 @@ import {
   savedOptions,
   type Warn,
 } from './restore-keyspaces.js';
+import { KeptKeys, type OnDiffering } from './kept-keys.js';
 import { unfinishedWarnings } from './restore-unfinished.js';
-import { planUsers, restoreUsers, type RestoreLogin } from './restore-users.js';
+import { planUsers, restoreUsers, type RestoreLogin, type UserPlan } from './restore-users.js';
 import { RETRY_TIMEOUT_MS, withRetries } from '../../shared/retries.js';
 import { restoreLibraries } from '../saved-libraries.js';
 import { ItemSender } from '../../shared/cluster/senders.js';
@@ -53,6 +53,8 @@ export interface RestoreOptions {
   /** Called when the restore adds the cluster's first users. */
   readonly onProtected: () => void;
   readonly onProgress: (keys: number) => void;
+  /** Called with `missing` for each key that is kept although it differs. */
+  readonly onDiffering?: OnDiffering;
 }
 
 export interface Restored extends RestoredItems {
@@ -80,20 +82,7 @@ export async function restoreBackup(
   for (const warning of chain.warnings ?? []) warn(warning);
   await clusterTimeOf(login.client());
   const { names, unwritten } = await createDatabases(login.client(), options.names);
-  const target = await settingsOf(login.client());
-  if (options.keys) await checkCollections(login.client(), summary, names);
-  const views = await withRetries(RETRY_TIMEOUT_MS, () => login.client().keyspaces());
-  const existing = views.map(({ keyspace }) => keyspace);
-  const filled = await filledKeyspaces(
-    login,
-    [...names.values()].filter((name) => existing.includes(name)),
-    options,
-  );
-  const { access } = summary;
-  const carried = access && { access: { ...access, users: withDatabaseGrants(access.users, names) } };
-  const plan = planUsers({ ...summary, ...carried }, { wanted: options.users, isWhole, target });
-  for (const warning of plan.warnings) warn(warning);
-  compareGrants(plan.users, names, warn);
+  const { existing, filled, plan, target } = await examine(summary, login, { ...options, names });
   try {
     await restoreUsers(login, plan, !target.protected, systemClock.wallMs());
     if (!target.protected && plan.users.length > 0) options.onProtected();
@@ -135,6 +124,38 @@ export async function restoreBackup(
   }
 }
 
+interface Examined {
+  readonly target: ClusterSettings;
+  /** The cluster's keyspaces, and those among the targets that hold keys. */
+  readonly existing: readonly string[];
+  readonly filled: ReadonlySet<string>;
+  readonly plan: UserPlan;
+}
+
+/** Reads the cluster, and throws if the restore is refused. Writes nothing. */
+export async function examine(
+  summary: BackupChain['summary'],
+  login: RestoreLogin,
+  options: RestoreOptions,
+): Promise<Examined> {
+  const { isWhole, names, warn } = options;
+  const target = await settingsOf(login.client());
+  if (options.keys) await checkCollections(login.client(), summary, names);
+  const views = await withRetries(RETRY_TIMEOUT_MS, () => login.client().keyspaces());
+  const existing = views.map(({ keyspace }) => keyspace);
+  const filled = await filledKeyspaces(
+    login,
+    [...names.values()].filter((name) => existing.includes(name)),
+    options,
+  );
+  const { access } = summary;
+  const carried = access && { access: { ...access, users: withDatabaseGrants(access.users, names) } };
+  const plan = planUsers({ ...summary, ...carried }, { wanted: options.users, isWhole, target });
+  for (const warning of plan.warnings) warn(warning);
+  compareGrants(plan.users, names, warn);
+  return { target, existing, filled, plan };
+}
+
 /** Finds the keyspaces that hold keys. Throws if the restore could replace one of those keys without `overwrite`. */
 async function filledKeyspaces(
   login: RestoreLogin,
@@ -158,21 +179,17 @@ async function holdsKeys(client: KvorumClient, prefix?: string): Promise<boolean
   return (await withRetries(RETRY_TIMEOUT_MS, () => client.entries(range).next())).done !== true;
 }
 
-/** A client whose restores keep the keys that exist. */
-function keeping(client: KvorumClient): RestoringClient {
-  return {
-    restoreItems: (keyspace, items, options) => client.restoreItems(keyspace, items, { ...options, missing: true }),
-  };
-}
-
 /** Writes all items of the backup as ordinary client writes. */
 async function restoreKeys(
-  { links, summary }: BackupChain,
+  chain: BackupChain,
   client: KvorumClient,
   connect: (keyspace: string) => KvorumClient,
-  { missing = false, names, onProgress, prefix = '', warn }: RestoreOptions,
+  options: RestoreOptions,
 ): Promise<RestoredItems> {
-  const sender = new ItemSender(missing ? keeping(client) : client, onProgress);
+  const { links, summary } = chain;
+  const { missing = false, names, onProgress, prefix = '', warn } = options;
+  await using kept = new KeptKeys(client);
+  const sender = new ItemSender(missing ? kept : client, onProgress);
   const views = await withRetries(RETRY_TIMEOUT_MS, () => client.keyspaces());
   const merging = views.flatMap(({ conflicts, keyspace }) => (conflicts === 'merge' ? keyspace : []));
   for (const warning of unfinishedWarnings(summary.parts.filter(({ keyspace }) => names.has(keyspace)))) warn(warning);
@@ -200,7 +217,9 @@ async function restoreKeys(
   }
   if (reduced > 0)
     warn(`The older siblings of ${reduced} keys were left out: a keyspace with conflicts: merge takes the newest.`);
-  return { ...(missing && { kept: 0 }), ...(await sender.finish()) };
+  const counts = await sender.finish();
+  await kept.reportDiffering(chain, options);
+  return { ...(missing && { kept: 0 }), ...counts };
 }
 
 /** Marks a possible lease of a backup from before 0.6, as an upgrade would keep it. */

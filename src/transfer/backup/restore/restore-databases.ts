@@ -6,6 +6,7 @@ import { KvorumError } from '../../../base/errors/error.js';
 import { shellWord } from '../../../base/shell.js';
 import { visible } from '../../../base/visible.js';
 import type { KvorumClient } from '../../../client/client.js';
+import type { KeyspaceView } from '../../../client/status.js';
 import { KEYSPACES_MAX } from '../../../config/options.js';
 import { RETRY_TIMEOUT_MS, withRetries } from '../../shared/retries.js';
 import type { BackupHead } from '../format/documents.js';
@@ -22,24 +23,43 @@ export async function keyspaceMeant(client: KvorumClient, into: string): Promise
   return into === '0' ? like : databaseName(like, Number(into));
 }
 
+/** The undeclared databases among the targets of `names`. Throws if a declared keyspace has the number of one, since its keys would mix with others. */
+function databasesIn(
+  names: ReadonlyMap<string, string>,
+  present: readonly KeyspaceView[],
+): readonly { readonly saved: string; readonly database: number }[] {
+  return [...names].flatMap(([saved, name]) => {
+    const database = parseDatabaseName(name)?.database;
+    if (database === undefined) return [];
+    const owner = present.find((view) => view.database === database)?.keyspace;
+    if (owner !== undefined && parseDatabaseName(owner) === null) throw taken(saved, database, owner);
+    return { saved, database };
+  });
+}
+
+/** The names that `createDatabases` would return. */
+export function foreseenNames(
+  names: ReadonlyMap<string, string>,
+  present: readonly KeyspaceView[],
+): ReadonlyMap<string, string> {
+  const like = present.find((view) => view.default)?.keyspace ?? '';
+  const renamed = databasesIn(names, present).map(({ database, saved }) => {
+    const name = present.find((view) => view.database === database)?.keyspace ?? databaseName(like, database);
+    return [saved, name] as const;
+  });
+  return new Map([...names, ...renamed]);
+}
+
 /**
  * Creates the undeclared databases among the targets of `names`. Returns `names` with what this cluster calls them, and the
- * databases that were unwritten.
- * Throws if a declared keyspace has the number of one, since its keys would mix with others.
+ * databases that were unwritten. Throws like `databasesIn`.
  */
 export async function createDatabases(
   client: KvorumClient,
   names: ReadonlyMap<string, string>,
 ): Promise<{ readonly names: ReadonlyMap<string, string>; readonly unwritten: readonly string[] }> {
-  const databases = [...names].flatMap(([saved, name]) => {
-    const database = parseDatabaseName(name)?.database;
-    return database === undefined ? [] : { saved, database };
-  });
-  const present = databases.length === 0 ? [] : await withRetries(RETRY_TIMEOUT_MS, () => client.keyspaces());
-  for (const { database, saved } of databases) {
-    const owner = present.find((view) => view.database === database)?.keyspace;
-    if (owner !== undefined && parseDatabaseName(owner) === null) throw taken(saved, database, owner);
-  }
+  const present = await withRetries(RETRY_TIMEOUT_MS, () => client.keyspaces());
+  const databases = databasesIn(names, present);
   const targets = new Map(names);
   const unwritten: string[] = [];
   for (const { database, saved } of databases) {
