@@ -15,7 +15,6 @@ import { decodeBatch } from '../kv/batch-reader.js';
 import { lagMsOf, lagOf, timeOf } from '../kv/batch-time.js';
 import { PRIVATE } from '../kv/private-records.js';
 import type { Command } from '../kv/types.js';
-import { framesOf } from '../replica/backup-frames.js';
 import type { LogSlice } from '../replica/group-admin.js';
 import type { GroupLog, Keyspace, LogSnapshot, Router } from '../replica/router.js';
 import { groupsOf } from '../replica/routing/keyspace-admin.js';
@@ -50,7 +49,7 @@ function heldPartition(router: Router, name: string): Keyspace {
 }
 
 function logOf({ admin, name }: Keyspace): GroupLog {
-  if (admin?.log === undefined) throw new KvorumError('unsupported_by_engine', `${name} has no leader, and so no log`);
+  if (admin?.log === undefined) throw new KvorumError('unsupported_by_engine', `${name} has no log`);
   return admin.log;
 }
 
@@ -109,7 +108,8 @@ async function readSlice(router: Router, name: string, cursor: Cursor): Promise<
     .catch((error: Error) => fromTail() ?? Promise.reject(error));
 }
 
-async function readLog(router: Router, name: string, cursor: Cursor): Promise<LogPage | Break> {
+async function readLog(router: Router, name: string, cursor: Cursor, among?: readonly string[]): Promise<LogPage | Break> {
+  if (among?.includes(router.self) === false) throw new KvorumError('not_member', 'Another replica was asked for');
   const askedMs = router.nowMs();
   let slice = await readSlice(router, name, cursor);
   if (slice === 'replaced') {
@@ -119,14 +119,15 @@ async function readLog(router: Router, name: string, cursor: Cursor): Promise<Lo
   }
   if (typeof slice === 'string') return slice;
   return {
-    batches: slice.entries.flatMap(({ kind, payload }) =>
-      kind === 'commands' ? { timeMs: timeOfBatch(payload), payload } : [],
+    batches: slice.entries.flatMap(({ kind, payload, timeMs }) =>
+      kind === 'commands' ? { timeMs: timeMs ?? timeOfBatch(payload), payload } : [],
     ),
     cursor: slice.cursor,
-    completeMs: slice.isLast ? completeMsOf(router, askedMs) : 0,
+    completeMs: slice.isLast ? completeMsOf(router, Math.min(askedMs, slice.completeMs ?? askedMs)) : 0,
     nowMs: Math.ceil(router.nowMs()),
     groupMs: slice.groupMs,
     revision: slice.revision,
+    ...(slice.unheard !== undefined && { unheard: slice.unheard }),
   };
 }
 
@@ -151,22 +152,6 @@ async function* chunksOf(snapshot: LogSnapshot): AsyncGenerator<Uint8Array> {
   }
 }
 
-async function* readCopy(router: Router, name: string): AsyncGenerator<Uint8Array> {
-  const group = heldPartition(router, name);
-  const [place, takenMs] = [placeOf(router, group), Math.floor(router.nowMs())];
-  const copy = group.can.order ? undefined : await group.admin?.copy?.();
-  if (copy === undefined) throw new KvorumError('unsupported_by_engine', `${name} has a leader: read its log`);
-  try {
-    const head = { ...place, revision: copy.revision, replica: router.self, taken_at_ms: takenMs, keys: copy.keys };
-    for (const frame of framesOf(head, copy, false)) {
-      yield frame;
-      if (heldPartition(router, name) !== group) throw new KvorumError('busy', `Partition ${name} was replaced`);
-    }
-  } finally {
-    copy.close();
-  }
-}
-
 /**
  * Calls reject with `not_member` for a partition that this replica does not hold. The first snapshot of a `semisync`
  * partition may reject with `not_leader`, because it takes a write.
@@ -179,7 +164,6 @@ export function localSource(router: Router): ArchiveSource {
       return await reportArchive(router, report);
     },
     openSnapshot: (partition, prefersOrigin = false) => openSnapshot(router, partition, prefersOrigin),
-    readLog: (partition, cursor) => readLog(router, partition, cursor),
-    readCopy: (partition) => readCopy(router, partition),
+    readLog: (partition, cursor, among) => readLog(router, partition, cursor, among),
   };
 }

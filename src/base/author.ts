@@ -1,3 +1,5 @@
+import { Buffer } from 'node:buffer';
+
 /**
  * The author of a write, as the log stores it while the cluster has an archive: the user, the client's name and its
  * address, separated by line feeds, which none of them can contain. A client with a name has no address here.
@@ -29,6 +31,35 @@ export function partsOf(author: Author | null): AuthorParts {
   if (author === EXPIRY || author === EVICTION) return { user: null, client: author, address: null };
   const [user, client, address] = author?.split('\n') ?? [];
   return { user: user || null, client: client || null, address: address || null };
+}
+
+/** A flush or a range deletion in a leaderless keyspace, whose log has only the removals of single keys. */
+export interface BulkDeletion {
+  /** The cluster time at which the command began, which all its writes share. */
+  readonly startMs: number;
+  /** The bounds of a range; absent for a flush. */
+  readonly detail?: string;
+}
+
+/** Begins the fourth line of an author, which names the bulk deletion of its write. It so reaches the log on every route. */
+export const DELETION_LINE = '\ndeletes ';
+const DETAIL_CHARACTERS_MAX = 300;
+
+export function withDeletion(author: Author | undefined, { detail, startMs }: BulkDeletion): Author {
+  const json = JSON.stringify({ startMs, detail: detail?.slice(0, DETAIL_CHARACTERS_MAX) });
+  return (author ?? NOBODY) + DELETION_LINE + Buffer.from(json).toString('base64');
+}
+
+const NOBODY = authorOf(null, '', '');
+
+export function deletionOf(author: Author | undefined): BulkDeletion | null {
+  const line = author?.split('\n')[3]?.slice(DELETION_LINE.length - 1);
+  return line === undefined ? null : (JSON.parse(Buffer.from(line, 'base64').toString()) as BulkDeletion);
+}
+
+export function withoutDeletion(author: Author | undefined): Author | null {
+  const plain = author?.split('\n', 3).join('\n') ?? NOBODY;
+  return plain === NOBODY ? null : plain;
 }
 
 /** An address without its port, and without the brackets of IPv6. HTTP clients have neither. */

@@ -79,6 +79,9 @@ export const ARCHIVE_IDS_LEVEL = 9;
 /** The feature level from which a group can be rewound, and writes can be undone (commands/revert-calls.ts). */
 export const REWIND_LEVEL = 9;
 
+/** The feature level from which a merge batch names the authors of its commands. */
+export const MERGE_AUTHORS_LEVEL = 9;
+
 /** The highest feature level that changed a format. Commands may add levels (state-machine/supported-level.ts). */
 export const FORMAT_LEVEL = 9;
 

@@ -25,7 +25,7 @@ export interface GroupAdmin {
   transferLeader(target: ReplicaId | null): Promise<ReplicaId>;
   /** Takes a snapshot of the member's state for a backup; absent if the member cannot make one. */
   copy?(): Promise<StateCopy>;
-  /** The log for an archive; absent in a leaderless group. */
+  /** The log for an archive. */
   readonly log?: GroupLog;
   /**
    * Replicates to all followers now, for a client that waits for more than a quorum; absent if the engine always does.
@@ -48,17 +48,22 @@ export interface LogCursor {
   readonly index: number;
   readonly term: number;
   readonly termId: number;
+  readonly vector?: readonly (readonly [origin: string, seq: number, boot: number])[];
 }
 
 /** See `Break` in archive/source.ts. */
-export type LogBreak = 'compacted' | 'replaced' | 'split' | 'dropped' | 'diverged';
+export type LogBreak = 'compacted' | 'replaced' | 'split' | 'dropped' | 'diverged' | 'lost';
 
 export interface LogSlice {
-  readonly entries: readonly Entry[];
+  /** A batch of a leaderless group has its timestamp beside it. */
+  readonly entries: readonly (Pick<Entry, 'kind' | 'payload'> & { readonly timeMs?: number })[];
   /** The position after `entries`. */
   readonly cursor: LogCursor;
   /** True if no write that was acknowledged before the read follows `entries`. */
   readonly isLast: boolean;
+  /** Without a leader, `isLast` holds only for this earlier time, and not for the writes of the `unheard` members. */
+  readonly completeMs?: number;
+  readonly unheard?: readonly ReplicaId[];
   readonly revision: Revision;
   /** The group's time at the read, or at the group's end. */
   readonly groupMs: number;

@@ -59,7 +59,7 @@ t.test('an archive undoes mistakes, and restores a lost cluster', async (t) => {
   using client = connect({ node: addressOf(cluster) });
   const redis = await redisClientOf(t, cluster.nodes[0]);
   await redis.ask('SET', 'user:1', 'in the snapshot');
-  await (await redisClientOf(t, cluster.nodes[0], 'likes')).ask('SET', 'like', 'copied');
+  await (await redisClientOf(t, cluster.nodes[0], 'likes')).ask('SET', 'like', 'liked');
   const first = archiverOf(t, target, cluster, '--keep', '30d');
   await caughtUp(target);
   const second = archiverOf(t, target, cluster);
@@ -118,7 +118,7 @@ t.test('an archive undoes mistakes, and restores a lost cluster', async (t) => {
     t.matchStrict(restored, {
       exit: 0,
       stdout: /^created feed, likes\n6 keys restored/,
-      stderr: /likes has no leader: its copy of 2/,
+      stderr: /^the newest state, complete up to 2/,
     });
     using successor = connect({ node: addressOf(other) });
     t.ok((await successor.lock('job')).token > newer.token);

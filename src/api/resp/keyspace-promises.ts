@@ -42,10 +42,11 @@ export async function submittedBy(
   keyspace: Keyspace,
   command: Command,
   options?: WriteOptions,
+  author = client.author,
 ): Promise<CommandResult> {
   const session = client.sessionIn(keyspace);
   const keys = keysOfCommand(command);
-  const result = await submitted(keyspace, command, inSession(options, session?.request(keys)), client.author);
+  const result = await submitted(keyspace, command, inSession(options, session?.request(keys)), author);
   session?.observeWrite(keys, result);
   return result;
 }

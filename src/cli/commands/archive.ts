@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { Command, Option } from 'commander';
+import { Command } from 'commander';
 import { systemClock } from '../../base/clock.js';
 import { isKvorumError, KvorumError } from '../../base/errors/error.js';
 import { systemScheduler } from '../../base/scheduler.js';
@@ -47,11 +47,10 @@ export function archiveCommand(): Command {
 interface RunFlags {
   readonly keep?: number;
   readonly shortenFrom?: number;
-  readonly copyEvery: number;
+  readonly copyEvery?: number;
 }
 
 function runCommand(): Command {
-  const copyEvery = new Option('--copy-every <time>', 'the time between copies of a leaderless keyspace');
   return clientCommand('run', 'Archive the cluster until Ctrl-C; a second archiver of the target is a standby')
     .argument('<target>', TARGET)
     .option('--keep <time>', 'how long past times stay restorable (default: as before; 7d for a new archive)', duration)
@@ -60,7 +59,7 @@ function runCommand(): Command {
       "confirm a shorter --keep, which deletes history, by naming the archive's present one",
       duration,
     )
-    .addOption(copyEvery.argParser(duration).default(duration('1h'), '1h'))
+    .option('--copy-every <time>', 'take the snapshots of leaderless keyspaces more often than daily, which shortens a replay', duration)
     .addHelpText('after', examples('archive run s3://bucket/shop --keep 30d', 'archive run /mnt/archive/shop'))
     .action(run);
 }

@@ -40,7 +40,7 @@ export function overviewText({
     undone.length > 0 && formatTable(['just before', 'command', 'keyspaces'], undone),
     rewinds.length > 0 && `To take one back, with all later writes of its keyspaces:\n${rewinds.join('\n')}`,
     restorable.length > 0 && 'A command appears here about 5 s after it has run.',
-    copied.length > 0 && formatTable(['leaderless keyspace', 'copies', 'last'], copied),
+    copied.length > 0 && formatTable(['keyspace', 'copies, each restorable at its own time', 'last'], copied),
     damage.length > 0 && damage.map((message) => visible(message)).join('\n'),
   ];
   return `${sections.filter((section) => section !== false).join('\n\n')}\n`;

@@ -24,6 +24,7 @@ const FLUSHED_PAGE = { end: null, limit: 1000, maxBytes: LIMITS.scanBytes } as c
 export class RecordingTransaction extends StagedTransaction {
   /** Set if a call needs one order. The whole request then fails: Redis would have run the call, so no script expects it. */
   refusal: string | null = null;
+  hasFlushed = false;
   readonly #recorder: EffectRecorder;
   #intent: Intent = 'assign';
   #savepoint: number;
@@ -102,6 +103,7 @@ export class RecordingTransaction extends StagedTransaction {
       start = next;
     }
     super.clear();
+    this.hasFlushed = true;
   }
 
   override collection(key: KeyString, type: CollectionType): Collection | null {

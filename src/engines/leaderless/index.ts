@@ -141,6 +141,11 @@ class Member implements Leaderless {
     return this.#state.origins.get(origin)?.log.bootOf(seq) ?? 0;
   }
 
+  batchAt(origin: OriginId, seq: number): OriginBatch | undefined {
+    const log = this.#state.origins.get(origin)?.log;
+    return log !== undefined && seq > log.base && seq <= log.durable ? log.at(seq) : undefined;
+  }
+
   get counter(): number {
     return this.#state.clock.value;
   }

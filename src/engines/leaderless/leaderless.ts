@@ -31,6 +31,8 @@ export interface Leaderless extends Engine<LeaderlessEvent, LeaderlessEffects, L
   readonly boots: Vector;
   /** Boot count of the retained batch at a position; 0 if unknown. */
   bootOf(origin: OriginId, seq: number): number;
+  /** The durable batch at a position; undefined if it is not retained. */
+  batchAt(origin: OriginId, seq: number): OriginBatch | undefined;
   /** Current value of the Lamport clock. */
   readonly counter: number;
   /** The highest Lamport counter among locally durable batches. */

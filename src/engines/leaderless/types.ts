@@ -26,7 +26,7 @@ export interface BatchHeader extends Dot {
    * waits for them; they only tell an informed overwrite from one that lost a concurrent value.
    */
   readonly dependencies: readonly Dot[];
-  /** The origin's wall clock in Unix milliseconds. Informational, for conflict logs; it decides nothing. */
+  /** The origin's cluster time in Unix milliseconds, for conflict logs and archives. Up to 0.9, a plain batch has its wall clock. */
   readonly wallMs: number;
 }
 

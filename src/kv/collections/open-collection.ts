@@ -257,7 +257,7 @@ export class OpenCollection implements Collection, Header {
 
 /** Opens the checkpoint's `item` of `key` for reading, without a budget. Expired fields are included. */
 export function collectionIn(base: KvBase, key: KeyString, item: Item): Collection {
-  const elements: ElementAccess = {
+  const elements: Pick<ElementAccess, 'get' | 'scan'> = {
     get: (record) => base.get(PREFIX.element + record) ?? null,
     scan({ end, limit, reverse, start }) {
       const records: SubRecord[] = [];
@@ -267,6 +267,15 @@ export function collectionIn(base: KvBase, key: KeyString, item: Item): Collecti
       }
       return records;
     },
+  };
+  return collectionOf(elements, key, item);
+}
+
+/** Like `collectionIn`, for any element map. */
+export function collectionOf(map: Pick<ElementAccess, 'get' | 'scan'>, key: KeyString, item: Item): Collection {
+  const elements: ElementAccess = {
+    get: (record) => map.get(record),
+    scan: (range) => map.scan(range),
     chargeRead: () => undefined,
     set: refuseWrite,
     allocate: refuseWrite,

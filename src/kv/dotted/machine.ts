@@ -38,7 +38,7 @@ import type {
   SyncEnd,
 } from './types.js';
 import { allOf } from '../layers.js';
-import { applyMergeBatch, type ApplyHost } from '../merged/apply.js';
+import { applyMergeBatch, applyMergeSteps, type ApplyHost } from '../merged/apply.js';
 import { isMergeBatch } from '../merged/effects.js';
 import { piecesOfLeaves, repairKeys, withKeysOfLeaves } from '../merged/leaf-repair.js';
 import { digestMergedPage } from '../merged/page-digest.js';
@@ -205,7 +205,24 @@ export class DottedKv implements DottedStateMachine {
   }
 
   apply(batch: AppliedBatch, sink: ResultSink | null): void {
-    const { seq, boot, counter, commands, payload } = batch;
+    const context = this.#begin(batch, sink);
+    const applied = isMergeBatch(batch.payload)
+      ? applyMergeBatch(this.merged, { ...batch, origin: context.dot.origin }, this.#hostOf(context.write), sink)
+      : this.#applyCommands(batch.payload, context);
+    assert(applied === batch.commands, 'a batch has as many commands as its header counts');
+  }
+
+  /** Like `apply`, and yields after each command, when the state may be read. Throws DecodeError. */
+  *applyInSteps(batch: AppliedBatch): Generator<void, void> {
+    const context = this.#begin(batch, null);
+    if (isMergeBatch(batch.payload))
+      return yield* applyMergeSteps(this.merged, { ...batch, origin: context.dot.origin }, this.#hostOf(context.write));
+    const reader = new BatchReader(batch.payload);
+    for (let position = 0; this.#applyNext(reader, position, context); position++) yield;
+  }
+
+  #begin(batch: AppliedBatch, sink: ResultSink | null): BatchContext {
+    const { seq, boot, counter, commands } = batch;
     const number = this.#origins.number(batch.origin);
     const origin = this.#origins.id(number);
     assert(seq === (this.#vector.get(origin) ?? 0) + 1, 'batches of an origin are applied without a gap');
@@ -216,11 +233,7 @@ export class DottedKv implements DottedStateMachine {
     this.#vector.set(origin, seq);
     this.#boots.set(origin, boot);
     this.#counter = Math.max(this.#counter, counter + commands - 1);
-    const context = { write: this.#origins.write(number, seq, batch.wallMs), dot: { origin, seq }, counter, sink };
-    const applied = isMergeBatch(payload)
-      ? applyMergeBatch(this.merged, { ...batch, origin }, this.#hostOf(context.write), sink)
-      : this.#applyCommands(payload, context);
-    assert(applied === commands, 'a batch has as many commands as its header counts');
+    return { write: this.#origins.write(number, seq, batch.wallMs), dot: { origin, seq }, counter, sink };
   }
 
   #hostOf(write: Write): ApplyHost {
@@ -241,27 +254,30 @@ export class DottedKv implements DottedStateMachine {
   }
 
   #applyCommands(payload: Uint8Array, context: BatchContext): number {
-    const { write, dot, sink } = context;
     try {
       const reader = new BatchReader(payload);
-      const { source } = reader;
-      for (let position = 0; ; position++) {
-        const form = reader.next();
-        if (form === 'end') return position;
-        if (form === 'put') {
-          const key = latin1Slice(source, reader.keyStart, reader.keyEnd);
-          const { valueStart: start, valueEnd: end } = reader;
-          const counter = context.counter + position;
-          const existed = this.#take(key, { source, start, end, write, counter, expiresAtMs: 0 }, undefined);
-          sink?.onPut(position, !existed, counter as Revision, dot);
-        } else {
-          this.#applyCommand(reader.decode(), position, context);
-        }
-      }
+      let position = 0;
+      while (this.#applyNext(reader, position, context)) position++;
+      return position;
     } catch (error) {
       if (!(error instanceof DecodeError)) throw error;
       throw new InvariantViolation(`a logged batch does not decode: ${error.message}`, { cause: error });
     }
+  }
+
+  /** Returns false at the end of the batch. */
+  #applyNext(reader: BatchReader, position: number, context: BatchContext): boolean {
+    const form = reader.next();
+    if (form === 'end') return false;
+    if (form === 'put') {
+      const { write, dot, sink } = context;
+      const { source, valueStart: start, valueEnd: end } = reader;
+      const key = latin1Slice(source, reader.keyStart, reader.keyEnd);
+      const counter = context.counter + position;
+      const existed = this.#take(key, { source, start, end, write, counter, expiresAtMs: 0 }, undefined);
+      sink?.onPut(position, !existed, counter as Revision, dot);
+    } else this.#applyCommand(reader.decode(), position, context);
+    return true;
   }
 
   /** A skipped write counts as replacing a value. No client sees that guess: writes that report it look their keys up first. */

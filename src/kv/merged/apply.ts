@@ -36,6 +36,17 @@ export function applyMergeBatch(
   return position;
 }
 
+/** Like `applyMergeBatch`, and yields after each command, when the state may be read. */
+export function* applyMergeSteps(state: MergedState, batch: AppliedBatch, host: ApplyHost): Generator<void, void> {
+  const { counter, origin, seq, wallMs } = batch;
+  const reader = new EffectReader(batch.payload, { origin, seq });
+  state.isUsed = true;
+  state.hasGenerations ||= reader.hasGenerations;
+  for (let position = 0; !reader.done; position++)
+    yield applyCommand(state, reader, { origin, seq, counter: counter + position, wallMs }, host);
+  state.commit();
+}
+
 function applyCommand(state: MergedState, reader: EffectReader, stamp: Stamp, host: ApplyHost): void {
   const notice = state.onCommand && { keys: new Set<KeyString>(), events: [] as KeyNotice[] };
   for (let index = 0, next = reader.next(); next !== null; index++) {
@@ -54,7 +65,7 @@ function applyCommand(state: MergedState, reader: EffectReader, stamp: Stamp, ho
   if (notice !== null && notice.keys.size > 0) state.report(notice.keys, notice.events, stamp);
 }
 
-function isObservable(effect: KeyEffect): boolean {
+export function isObservable(effect: KeyEffect): boolean {
   return effect.kind === 'clear' ? (effect.scope & RECLAIMED) === 0 : effect.kind !== 'cut';
 }
 

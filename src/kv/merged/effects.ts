@@ -2,14 +2,16 @@
  * The payload of a merge batch:
  *
  *   byte 0x07 | body, which may be compressed (compressed-batch.ts)
- *   body      byte format | commands: effects, byte END
+ *   body      byte format | commands: [byte AUTHOR, author: if it differs from the previous one, from feature level 9] effects, byte END
  *   effect    [byte KEY, key: if it differs from the previous one] | [byte GENERATION, id: likewise, at first generation 0] |
  *             byte code | its fields, in the order of `Effect`
  *
  * No protobuf message begins with 0x07, so older versions refuse the batch. Format 1 is that of feature level 4, and has only
  * generation 0. In an id, an empty origin and the seq 0 stand for those of the batch.
  */
+import { latin1Slice } from '../../../native-like/bytes/index.js';
 import { unreachable } from '../../base/assert.js';
+import type { Author } from '../../base/author.js';
 import type { OriginId } from '../../base/brand.js';
 import type { Dot } from '../../base/dot.js';
 import { RELEASE_0_5, RELEASE_0_6 } from '../../base/releases.js';
@@ -99,6 +101,7 @@ const GENERATIONS_FORMAT = RELEASE_0_6.formats.mergeBatch;
 const END = 0;
 const KEY = 1;
 const GENERATION = 17;
+const AUTHOR = 23;
 const CODE = { clear: 2, cut: 3, set: 4, unset: 5, expire: 6, assign: 7, remove: 8, increment: 9, sketch: 10, raise: 11, dropItem: 12, event: 13, settle: 14, adopt: 15, lapse: 16, announce: 18, revoke: 19, load: 20 } as const; // prettier-ignore
 /** The codes of an `assign` with a comparison. */
 const COMPARING = { gt: 21, lt: 22 } as const;
@@ -135,6 +138,7 @@ export class EffectWriter {
   readonly #writer = new ByteWriter();
   #key = '';
   #generation = GENERATION_0;
+  #author: Author | undefined;
   #format = FORMAT;
   #origins = originsOfBatch(GENERATION_0.origin);
 
@@ -148,9 +152,13 @@ export class EffectWriter {
     return this.#writer.at;
   }
 
-  addCommand(effects: readonly Effect[]): void {
+  addCommand(effects: readonly Effect[], author?: Author): void {
     const writer = this.#writer;
     if (writer.at === 0) writer.byte(this.#format);
+    if (author !== this.#author) {
+      writer.byte(AUTHOR);
+      writeText(writer, (this.#author = author) ?? '');
+    }
     for (const effect of effects) {
       if (effect.kind !== 'settle' && effect.key !== this.#key) {
         writer.byte(KEY);
@@ -168,6 +176,7 @@ export class EffectWriter {
   /** Returns the payload, and empties the writer. `pack` may compress the body. */
   take(pack: (body: Uint8Array) => Uint8Array = (body) => body): Uint8Array {
     this.#key = '';
+    this.#author = undefined;
     this.#generation = GENERATION_0;
     let payload = this.#writer.take(1);
     const packed = pack(payload.subarray(1));
@@ -247,6 +256,8 @@ export function readSettled(reader: ByteReader): Settled {
 /** Reads a merge batch. Values are views of it. Throws DecodeError. */
 export class EffectReader {
   readonly hasGenerations: boolean;
+  /** The author of the command that `next` has last read from. */
+  author: Author | undefined;
   readonly #reader: ByteReader;
   readonly #seq: number;
   readonly #origins: OriginCodec;
@@ -272,6 +283,10 @@ export class EffectReader {
   next(): Effect | null {
     const reader = this.#reader;
     let code = reader.byte();
+    if (code === AUTHOR) {
+      this.author = latin1Slice(reader.source, reader.take(reader.varint()), reader.at) || undefined;
+      code = reader.byte();
+    }
     if (code === END) return null;
     if (code === CODE.settle) return { kind: 'settle', ...readSettled(reader) };
     if (code === KEY) {

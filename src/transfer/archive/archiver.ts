@@ -44,8 +44,8 @@ const AUDITS_PER_STANDBY_READ = 10;
 export interface ArchiverOptions extends TenureOptions, WantedRetention {
   readonly source: ArchiveSource;
   readonly target: ArchiveTarget;
-  /** The time between two copies of a leaderless keyspace. */
-  readonly copyEveryMs: number;
+  /** The age at which the chain of a leaderless partition is renewed, if that is below `Tuning.chainMs`. */
+  readonly copyEveryMs?: number | undefined;
   /** Returns a random id of up to 32 digits and lower-case letters. */
   readonly newWriter: () => string;
   readonly tuning?: Partial<Tuning> | undefined;
@@ -187,7 +187,7 @@ export class Archiver {
   }
 
   async #write(tenure: Tenure, { catalog, opened, reports, writer: id }: Claim): Promise<void> {
-    const { clock, copyEveryMs, onNotice, source, target } = this.#options;
+    const { clock, copyEveryMs = Infinity, onNotice, source, target } = this.#options;
     const { keepMs, refusal = null, text: keeping } = retentionOf(this.#options, opened.contents);
     // Only a whole chain expires, so a short window needs short chains.
     const tuning = { ...this.#tuning, chainMs: Math.min(this.#tuning.chainMs, keepMs) };
@@ -204,18 +204,16 @@ export class Archiver {
     let claimedMs = clock.monotonicMs();
     const isClaimed = (): boolean => clock.monotonicMs() - claimedMs < CLAIM_MS;
     const writer = new ArchiveWriter({ target, tenure, writer: id, isClaimed, tuning }, opened, summary);
-    const chains = new Chains({ source, tenure, writer, tuning });
+    const chains = new Chains({ source, tenure, writer, tuning, copyEveryMs });
     const follower = new CatalogFollower({
       source,
       tenure,
       writer,
       chains,
-      copyEveryMs,
       catalogPollMs: tuning.catalogPollMs,
     });
     const report = async (isLast: boolean): Promise<void> => {
-      const { restorableToMs: toMs } = writer;
-      const restorableToMs = writer.isWhole ? toMs && Math.min(toMs, follower.copiesDueMs) : null;
+      const restorableToMs = writer.isWhole ? writer.restorableToMs : null;
       const askedMs = clock.monotonicMs();
       const verdict = await this.#report({
         writer: id,

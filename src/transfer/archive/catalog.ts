@@ -6,8 +6,8 @@ import { keyspaceIn, type SavedKeyspace } from '../backup/format/settings.js';
 import { KvorumError } from '../../base/errors/error.js';
 import { utcText } from '../../base/time-text.js';
 import { DROPS_MAX } from '../../replica/control/metadata/archive-notes.js';
-import { partitionName, type Chains } from './chains.js';
-import { recordsOf, type CatalogDocument, type Lifetime, type Summary } from './contents.js';
+import type { Chains } from './chains.js';
+import { recordsOf, type CatalogDocument, type Summary } from './contents.js';
 import { freeMsOf } from './coverage.js';
 import { unseenAfter } from './retention.js';
 import type { ArchiveSource, Catalog } from './source.js';
@@ -22,8 +22,6 @@ export interface CatalogOptions {
   readonly chains: Chains;
   /** The time between two reads of the catalog. */
   readonly catalogPollMs: number;
-  /** The time between two copies of a leaderless keyspace. */
-  readonly copyEveryMs: number;
 }
 
 /** A cluster whose time is this far behind the archive's will not catch up soon. */
@@ -48,24 +46,15 @@ export function checkCluster(address: string, archived: Summary, { cluster, hist
   throw new KvorumError('archive_of_other_cluster', `${address} is the archive of ${whose}`);
 }
 
-/** Follows the keyspaces, users and libraries of the cluster, and copies its leaderless keyspaces. */
+/** Follows the keyspaces, users and libraries of the cluster. */
 export class CatalogFollower {
   readonly #options: CatalogOptions;
   #libraries: { readonly revision: number; readonly functions: readonly SavedLibrary[] } | null = null;
-  /** The ids of the lifetimes whose copies are under way. */
-  readonly #copying = new Set<string>();
   /** The monotonic time at which this tenure has read the catalog of the summary's `catalogMs`. */
   #readMs: number | null = null;
 
   constructor(options: CatalogOptions) {
     this.#options = options;
-  }
-
-  /** The time at which the most overdue copy was missed twice; Infinity without leaderless keyspaces. */
-  get copiesDueMs(): number {
-    const { copyEveryMs, writer } = this.#options;
-    const lifetimes = recordsOf(writer, 'lifetime').filter((each) => !each.hasLeader && each.toMs === null);
-    return Math.min(...lifetimes.map((lifetime) => this.#copiedMs(lifetime) + 2 * copyEveryMs));
   }
 
   async run(address: string): Promise<void> {
@@ -98,10 +87,10 @@ export class CatalogFollower {
   #follow({ settings }: Pick<Catalog, 'settings'>, nowMs: number): void {
     const { chains, writer } = this.#options;
     const lifetimes = recordsOf(writer, 'lifetime');
-    const followed = Object.entries(settings.keyspaces).flatMap(([keyspace, saved]): readonly Followed[] => {
+    const followed = Object.entries(settings.keyspaces).map(([keyspace, saved]): Followed => {
       const lifetime = lifetimes.find((each) => each.keyspace === keyspace && each.toMs === null);
       const freeMs = freeMsOf(writer, keyspace);
-      return hasLeader(saved) ? [{ keyspace, partitions: partitionsOf(saved), lifetime, freeMs }] : [];
+      return { keyspace, partitions: partitionsOf(saved), lifetime, freeMs };
     });
     chains.follow(followed, nowMs);
   }
@@ -112,10 +101,6 @@ export class CatalogFollower {
     // The chains do not wait for the target, and the lifetimes only count once `catalogMs` has passed their start.
     await this.#recordLifetimes({ drops, settings }, nowMs);
     this.#follow({ settings }, nowMs);
-    for (const lifetime of recordsOf(writer, 'lifetime')) {
-      const saved = keyspaceIn(settings.keyspaces, lifetime.keyspace);
-      if (!lifetime.hasLeader && lifetime.toMs === null && saved !== undefined) this.#copyIfDue(lifetime, nowMs);
-    }
     if (this.#libraries?.revision !== revision)
       this.#libraries = {
         revision,
@@ -170,45 +155,6 @@ export class CatalogFollower {
       writer.put({ kind: 'lifetime', id: writer.newId(), ...known, fromMs: catalogMs, toMs: null }, nowMs);
     }
     writer.updateSummary({ dropRevision: Math.max(dropRevision, drops.at(-1)?.revision ?? 0) });
-  }
-
-  /** The time of the lifetime's last copy; its start if it has none, or that copy is lost. */
-  #copiedMs({ fromMs, keyspace }: Lifetime): number {
-    const { writer } = this.#options;
-    const last = recordsOf(writer, 'copy').findLast((copy) => copy.keyspace === keyspace);
-    if (last !== undefined && writer.isLost(last.id)) return fromMs;
-    return Math.max(last?.atMs ?? 0, fromMs);
-  }
-
-  #copyIfDue(lifetime: Lifetime, nowMs: number): void {
-    const { copyEveryMs, tenure, writer } = this.#options;
-    const { fromMs, id, keyspace } = lifetime;
-    const copiedMs = this.#copiedMs(lifetime);
-    if (this.#copying.has(id) || (copiedMs > fromMs && nowMs - copiedMs < copyEveryMs)) return;
-    this.#copying.add(id);
-    const isLiving = (): boolean => recordsOf(writer, 'lifetime').some((each) => each.id === id && each.toMs === null);
-    const copied = tenure.retryWhile(`the copy of ${keyspace}`, () => this.#copy(keyspace), isLiving);
-    tenure.spawn(copied.finally(() => this.#copying.delete(id)));
-  }
-
-  /** A copy counts from its end, so that a restore has no write that is later than its time. */
-  async #copy(keyspace: string): Promise<void> {
-    const { source, writer } = this.#options;
-    let atMs = 0;
-    async function* frames(): AsyncGenerator<Uint8Array, void, undefined> {
-      const before = keyspaceIn((await source.catalog()).settings.keyspaces, keyspace);
-      const partitions = before === undefined ? 1 : partitionsOf(before);
-      for (let partition = 0; partition < partitions; partition++)
-        yield* source.readCopy(partitionName(keyspace, partition, partitions));
-      const { completeMs, settings } = await completeCatalog(source);
-      const after = keyspaceIn(settings.keyspaces, keyspace);
-      if (after === undefined || after.lineage !== before?.lineage || partitionsOf(after) !== partitions)
-        throw new KvorumError('busy', `Keyspace ${keyspace} was split or dropped while it was copied`);
-      atMs = Math.max(Math.ceil(completeMs), writer.summary.catalogMs);
-    }
-    await writer.addBlob(frames(), (blob) =>
-      writer.put({ kind: 'copy', id: writer.newId(), keyspace, atMs, blob }, atMs),
-    );
   }
 }
 

@@ -1,10 +1,11 @@
 import { Semaphore } from '../../base/semaphore.js';
 import { isUsable, recordsOf, type Chain } from './contents.js';
 import { DeletionList } from './deletions.js';
-import type { ArchiveSource, Break, LogPage, PartitionSnapshot } from './source.js';
+import type { ArchiveSource, Break, Cursor, LogPage, PartitionSnapshot } from './source.js';
 import { beginning, finalized, isParentOf, type Followed, type Place } from './succession.js';
 import type { Tenure } from './tenure.js';
 import { timePage } from './timeline.js';
+import { readPage } from './unheard.js';
 import type { ArchiveWriter } from './writer.js';
 
 export interface ChainTuning {
@@ -21,6 +22,8 @@ export interface ChainsOptions {
   readonly tenure: Tenure;
   readonly writer: ArchiveWriter;
   readonly tuning: ChainTuning;
+  /** See `ArchiverOptions`. */
+  readonly copyEveryMs: number;
 }
 
 /** A snapshot costs its replica a checkpoint, and a read holds a page of up to 4 MiB. */
@@ -36,10 +39,11 @@ const GAP_REASONS: Readonly<Partial<Record<Break, string>>> = {
   compacted: 'its log was compacted before the archiver could read it',
   replaced: 'it was split or dropped, and its last writes may be unread',
   diverged: 'it has lost archived writes, as by a forced promotion',
+  lost: 'its replicas have lost archived writes, as with a disk that alone had them',
 };
 
 /** The name by which the cluster is asked for a partition. */
-export function partitionName(keyspace: string, partition: number, partitions: number): string {
+function partitionName(keyspace: string, partition: number, partitions: number): string {
   return partitions === 1 ? keyspace : `${keyspace}/${partition}`;
 }
 
@@ -52,7 +56,7 @@ function keyOf({ keyspace, partition, partitions }: Place): string {
   return `${keyspace}/${partition}/${partitions}`;
 }
 
-/** Keeps a chain going for each partition with a leader. During a renewal a partition has two, so that no gap opens. */
+/** Keeps a chain going for each partition. During a renewal a partition has two, so that no gap opens. */
 export class Chains {
   readonly #options: ChainsOptions;
   readonly #snapshots = new Semaphore(SNAPSHOTS_AT_ONCE);
@@ -111,7 +115,8 @@ export class Chains {
     if (chain?.end !== null || this.#options.writer.isLost(chain.id)) return true;
     const { chainBytes, chainMs } = this.#options.tuning;
     const isLong = chain.logBytes >= Math.max(chainBytes, 4 * (chain.snapshot?.bytes ?? 0));
-    return isUsable(chain) && (isLong || nowMs - chain.fromMs >= chainMs);
+    const ageMsMax = chain.cursor.vector === undefined ? chainMs : Math.min(chainMs, this.#options.copyEveryMs);
+    return isUsable(chain) && (isLong || nowMs - chain.fromMs >= ageMsMax);
   }
 
   #read(id: string, task: Promise<void>): void {
@@ -214,9 +219,19 @@ export class Chains {
     if (reason === 'dropped') this.#finalize(id);
   }
 
+  async #readPage(name: string, cursor: Cursor): Promise<LogPage | Break> {
+    const { source, tenure } = this.#options;
+    let warning: string | null = null;
+    const page = await readPage(source, name, cursor, (members) => {
+      warning = `the writes to ${name} at ${members.join(', ')} are not archived until the replicas reach each other again`;
+    });
+    if (cursor.vector !== undefined) tenure.warn(`the members of ${name}`, warning);
+    return page;
+  }
+
   /** Reads the log of a chain until the chain or the tenure ends. */
   async #continue(id: string): Promise<void> {
-    const { source, tenure, tuning, writer } = this.#options;
+    const { tenure, tuning, writer } = this.#options;
     const { clock } = tenure.options;
     let [pauseMs, wantedMs] = [0, clock.monotonicMs()];
     for (let chain = this.#chain(id); chain?.end === null && !tenure.hasEnded; chain = this.#chain(id)) {
@@ -237,7 +252,7 @@ export class Chains {
       // Null if the target is too far behind. That is checked last, since a read may have waited for its turn.
       const read = (): Promise<LogPage | Break | null> =>
         this.#reads.run(async () =>
-          writer.isBacklogged || tenure.hasEnded ? null : await source.readLog(name, cursor),
+          writer.isBacklogged || tenure.hasEnded ? null : await this.#readPage(name, cursor),
         );
       const passedMs = this.#passedMs(chain);
       const page = await tenure.retryWhile(`reading the log of ${name}`, read, isWanted);

@@ -53,7 +53,7 @@ export interface Chain {
   readonly isFinal?: true;
 }
 
-/** The parts of a backup of one leaderless keyspace, which were complete at `atMs`. */
+/** The parts of a backup of one leaderless keyspace, which were complete at `atMs`. Only 0.9 has written copies. */
 export interface Copy {
   readonly kind: 'copy';
   readonly id: string;

@@ -57,10 +57,10 @@ function copiesOf(contents: Table, { fromMs, keyspace, toMs }: Lifetime): readon
 
 /** The times at which the keyspace is restored. Chains count by the keyspace's name, since a chain proves what the name held. */
 function coverageOf(contents: Table, lifetime: Lifetime): readonly Span[] {
-  if (!lifetime.hasLeader)
-    return copiesOf(contents, lifetime).flatMap(({ atMs }, at) => (at === 0 ? [[atMs, Infinity] as const] : []));
+  const copied = copiesOf(contents, lifetime).map(({ atMs }): Span => [atMs, atMs]);
   const spansOf = (chains: readonly Chain[]): readonly Span[] => union(chains.flatMap(spansOfChain));
-  return union(layoutsOf(contents, lifetime.keyspace).flatMap((layout) => layout.map(spansOf).reduce(intersection)));
+  const chained = layoutsOf(contents, lifetime.keyspace).flatMap((layout) => layout.map(spansOf).reduce(intersection));
+  return union([...copied, ...chained]);
 }
 
 /** The lifetimes of the named keyspaces, or of all if `names` is empty. */
@@ -96,15 +96,15 @@ export function loggedSpans(contents: Table, names: readonly string[] = []): rea
 /** The flushes, range deletions and drops, oldest first. The time before a drop is the last one that the keyspace's chains reach. */
 export function deletionsOf(contents: Table): readonly Deletion[] {
   const drops = recordsOf(contents, 'lifetime').flatMap((lifetime): readonly Deletion[] => {
-    const { fromMs, hasLeader, id, keyspace, seenMs = -Infinity } = lifetime;
+    const { fromMs, id, keyspace, seenMs = -Infinity } = lifetime;
     const reachedMs = coverageOf(contents, lifetime).findLast(([startMs]) => startMs <= seenMs)?.[1] ?? 0;
-    const beforeMs = Math.min(reachedMs, hasLeader ? (lifetime.toMs ?? 0) : seenMs, contents.summary.catalogMs);
+    const beforeMs = Math.min(reachedMs, lifetime.toMs ?? 0, contents.summary.catalogMs);
     const isListed = beforeMs > Math.max(fromMs, contents.summary.fromMs);
     const isFinal = ({ isFinal: has, place, toMs }: Chain): boolean =>
       has === true && place.keyspace === keyspace && toMs >= beforeMs && toMs <= (lifetime.toMs ?? 0);
     const laterS = Math.ceil(((lifetime.toMs ?? 0) - beforeMs) / 1000);
     const detail =
-      !hasLeader || recordsOf(contents, 'chain').some(isFinal)
+      recordsOf(contents, 'chain').some(isFinal)
         ? ''
         : `up to ${laterS} s later, with any writes in between`;
     return isListed ? [{ kind: 'deletion', id, keyspaces: [keyspace], action: 'drop', detail, beforeMs }] : [];
@@ -133,21 +133,20 @@ export function freeMsOf(contents: Table, keyspace: string): number {
 
 function choiceAt(contents: Table, lifetime: Lifetime, atMs: number): Choice | undefined {
   const { keyspace } = lifetime;
-  if (!lifetime.hasLeader) {
-    const copy = copiesOf(contents, lifetime).findLast((each) => each.atMs <= atMs);
-    return copy && { keyspace, copy };
-  }
   // Of two chains that overlap, the later one has the shorter log. After a forced promotion it has the surviving history.
   const freeMs = freeMsOf(contents, keyspace);
   const serves = (chain: Chain): boolean =>
     atMs === Infinity
       ? chain.toMs > freeMs
       : spansOfChain(chain).some(([fromMs, toMs]) => fromMs <= atMs && atMs <= toMs);
-  return layoutsOf(contents, keyspace)
+  const chained = layoutsOf(contents, keyspace)
     .map((layout) => ({ layout, chains: layout.flatMap((chains) => chains.findLast(serves) ?? []) }))
     .flatMap(({ chains, layout }) => (chains.length === layout.length ? { keyspace, chains } : []))
     .sort((one, other) => reachOf(one) - reachOf(other))
     .at(-1);
+  // A copy lacks the writes after it, so it serves only its own time, and the newest state.
+  const copy = copiesOf(contents, lifetime).findLast((each) => atMs === Infinity || each.atMs === atMs);
+  return chained ?? (copy && { keyspace, copy });
 }
 
 /** Chooses the sources for a time. With Infinity, each partition is taken as far as the archive has it. */

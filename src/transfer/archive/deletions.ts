@@ -1,9 +1,13 @@
 /** Finds the commands in a log that delete many keys at once, so that an operator can restore the time before them. */
 import { Buffer } from 'node:buffer';
 import { FLUSHES } from '../../access/denied-commands.js';
+import { DELETION_LINE, deletionOf } from '../../base/author.js';
 import { stringOf } from '../../commands/arguments.js';
+import { decodeBatch as decodeDelta } from '../../engines/leaderless/batch-codec.js';
 import { decodeBatch } from '../../kv/batch-reader.js';
 import { uncompressBatch } from '../../kv/compressed-batch.js';
+import { outlinesOf } from '../../kv/dotted/outlines.js';
+import { bodyOf } from '../../kv/merged/effects.js';
 import { recordsOf, type Chain, type Deletion } from './contents.js';
 import { DELETION_RECORD } from './source.js';
 import type { ArchiveWriter } from './writer.js';
@@ -24,6 +28,20 @@ export function deletionIn(payload: Uint8Array): Pick<Deletion, 'action' | 'deta
   return null;
 }
 
+/** Like `deletionIn`, for a batch of a leaderless group. Each batch of the command has the time of its start. */
+export function deletionInDelta(encoded: Uint8Array): Pick<FoundDeletion, 'action' | 'detail' | 'startMs'> | null {
+  const payload = decodeDelta(encoded)?.payload;
+  if (payload === undefined) return null;
+  const body = uncompressBatch(bodyOf(payload));
+  if (!Buffer.from(body.buffer, body.byteOffset, body.length).includes(DELETION_LINE, 0, 'latin1')) return null;
+  for (const { author, keys } of outlinesOf(payload)) {
+    const deletion = keys.length > 0 ? deletionOf(author) : null;
+    if (deletion === null) continue;
+    return { action: deletion.detail === undefined ? 'flush' : 'range', detail: deletion.detail ?? '', startMs: deletion.startMs };
+  }
+  return null;
+}
+
 /** The partitions of one command are taken to delete within this time of each other. */
 const SAME_COMMAND_MS = 1000;
 /** Flushes of two keyspaces that are this close count as one FLUSHALL, with which the writes between them are concurrent. */
@@ -37,27 +55,33 @@ export interface FoundDeletion extends Pick<Deletion, 'action' | 'beforeMs' | 'd
   readonly stampMs: number;
   /** The time of the chain's batch before that one. */
   readonly writtenMs: number;
+  /** Identifies a command in leaderless keyspaces, which may log many batches in each partition. */
+  readonly startMs?: number;
 }
 
 /** Lists each command once, though every partition logs it. */
 export class DeletionList {
   readonly #writer: ArchiveWriter;
   /** The latest commands, each with its timestamp in the partitions that have shown it, and the time of their last earlier batch. */
-  readonly #recent: { record: Deletion; writtenMs: number; readonly stamps: Map<string, number> }[] = [];
+  readonly #recent: { record: Deletion; writtenMs: number; readonly starts: Set<number>; readonly stamps: Map<string, number> }[] = [];
 
   constructor(writer: ArchiveWriter) {
     this.#writer = writer;
   }
 
-  add({ keyspace, partition }: Chain['place'], { stampMs, writtenMs, ...found }: FoundDeletion): void {
+  add({ keyspace, partition }: Chain['place'], { stampMs, startMs, writtenMs, ...found }: FoundDeletion): void {
     const name = `${keyspace}/${partition}`;
     // A FLUSHALL is logged like one FLUSHDB per keyspace. Flushes that are further apart share a row only if no write lies between them.
     const losesWrites = (other: { readonly record: Deletion; readonly writtenMs: number }): boolean =>
       !other.record.keyspaces.includes(keyspace) &&
       Math.abs(found.beforeMs - other.record.beforeMs) > CONCURRENT_MS &&
       Math.max(writtenMs, other.writtenMs) > Math.min(found.beforeMs, other.record.beforeMs);
+    let command = this.#recent.find(
+      ({ record: { detail }, starts }) => startMs !== undefined && starts.has(startMs) && detail === found.detail,
+    );
+    if (command?.stamps.has(name) === true && command.record.beforeMs <= found.beforeMs) return;
     // During a renewal two chains of a partition show the same entry.
-    let command = this.#recent
+    command ??= this.#recent
       .filter((each) => !losesWrites(each))
       .find(
         ({ record: { action, beforeMs, detail }, stamps }) =>
@@ -70,6 +94,7 @@ export class DeletionList {
       command = {
         record: { kind: 'deletion', id: this.#writer.newId(), keyspaces: [], ...found },
         writtenMs,
+        starts: new Set(),
         stamps: new Map(),
       };
       if (this.#recent.push(command) > RECENT_MAX) this.#recent.shift();
@@ -77,6 +102,7 @@ export class DeletionList {
     }
     const { beforeMs, keyspaces } = command.record;
     command.stamps.set(name, stampMs);
+    if (startMs !== undefined) command.starts.add(startMs);
     command.writtenMs = Math.max(command.writtenMs, writtenMs);
     command.record = {
       ...command.record,

@@ -6,7 +6,8 @@ import { compressWell, uncompress } from '../../base/snappy/index.js';
 import type { ArchiveTarget } from './target.js';
 import { damagedObject, OBJECT_BYTES_MAX } from './unreadable.js';
 
-const VERSION = 1;
+/** Format 2 has the chains of leaderless partitions, which a reader of format 1 would take for logs with a leader. */
+const VERSION = 2;
 const MAGIC = Buffer.from(`KVORUM-ARCHIVE ${VERSION}\n`, 'latin1');
 /** The checksum and the compression follow the magic. */
 const HEADER_BYTES = MAGIC.length + 5;
@@ -39,8 +40,8 @@ export async function readObject(target: ArchiveTarget, name: string): Promise<B
     object.readUInt32LE(MAGIC.length) === crc32(object.subarray(HEADER_BYTES - 1), crc32(name));
   const version = /^KVORUM-ARCHIVE (\d)\n/.exec(object.toString('latin1', 0, MAGIC.length))?.[1];
   if (!isIntact || version === undefined) throw damagedObject(target, name, 'is damaged');
-  if (Number(version) !== VERSION) {
-    const detail = `The object ${name} of ${target.address} has format ${version}, and this version reads ${VERSION}: upgrade the command`;
+  if (Number(version) < 1 || Number(version) > VERSION) {
+    const detail = `The object ${name} of ${target.address} has format ${version}, and this version reads up to ${VERSION}: upgrade the command`;
     throw new KvorumError('unsupported_operation', detail);
   }
   if (object[HEADER_BYTES - 1] === 0) return object.subarray(HEADER_BYTES);

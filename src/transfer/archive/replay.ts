@@ -14,6 +14,8 @@ import { VERSION } from '../../version.js';
 import { readAhead, readBlob } from './blobs.js';
 import { recordsOf, type CatalogDocument, type CatalogVersion, type Chain, type Contents } from './contents.js';
 import type { Choice } from './coverage.js';
+import { LeaderlessReplay } from './leaderless-replay.js';
+import { holds, settleMoves, type MovedKey } from './moves.js';
 import { decoded } from './objects.js';
 import { OrderedReplay, type ReplayedPartition } from './replayed-partition.js';
 import { firstNeeded } from './retention.js';
@@ -48,7 +50,8 @@ export async function install(
     sink.abort();
     throw error;
   }
-  return new OrderedReplay(chain, store, await sink.finish());
+  const Replay = chain.cursor.vector === undefined ? OrderedReplay : LeaderlessReplay;
+  return new Replay(chain, store, await sink.finish());
 }
 
 /**
@@ -92,7 +95,10 @@ export async function replayChains(
     }
     if (all.every(isOver)) break;
   }
-  for (const partition of all) if (!isOver(partition)) throw incomplete(partition);
+  for (const partition of all) {
+    if (!isOver(partition)) throw incomplete(partition);
+    partition.nowMs = Math.min(atMs, partition.chain.toMs);
+  }
   return all;
 }
 
@@ -182,6 +188,7 @@ async function* framesAt(
   yield sealJson(FRAME.file, await headAt(choices, atMs, options));
   const chains = choices.flatMap((choice) => ('chains' in choice ? choice.chains : []));
   const replayed = await replayChains(chains, atMs, options);
+  const settled = settleMoves(replayed);
   for (const choice of choices) {
     if ('copy' in choice) yield* readBlob(target, choice.copy.blob);
     for (const partition of replayed.filter(({ chain }) => chain.place.keyspace === choice.keyspace)) {
@@ -190,8 +197,9 @@ async function* framesAt(
       try {
         const revision = Math.max(copy.revision, isForRestore ? newestRevision(contents, chain) : 0);
         const facts = { revision, replica: 'archive', taken_at_ms: Math.min(atMs, chain.toMs), keys: copy.keys };
-        const head = { ...chain.place, ...facts, ...(copy.isImporting === true && { importing: true as const }) };
-        yield* framesOf(head, selected(copy, facts.taken_at_ms, options), true);
+        const head = { ...partition.place, ...facts, ...(copy.isImporting === true && { importing: true as const }) };
+        const moved = [...(settled.get(choice.keyspace) ?? [])].filter(([key]) => holds(partition, choice.keyspace, key));
+        yield* framesOf(head, selected(copy, new Map(moved), facts.taken_at_ms, options), true);
       } finally {
         copy.close();
       }
@@ -238,18 +246,30 @@ function newestRevision(contents: Contents, { place }: Chain): number {
   );
 }
 
-/** Leaves out the keys that had expired at `atMs`, which the log deletes a little later, and for a restore the leases. */
+/** Leaves out the keys that had expired at `atMs`, which the log deletes a little later, and for a restore the leases. `moved` overrides the copy. */
 function selected(
   copy: StateCopy,
+  moved: ReadonlyMap<string, MovedKey | null>,
   atMs: number,
   { isForRestore, onLease }: BackupOptions,
 ): Pick<StateCopy, 'moving' | 'next'> {
   const isWanted = (item: BackupItem | CopiedCollection): boolean => {
     const value = 'values' in item ? item.values[0] : undefined;
-    const expiresAtMs = ('values' in item ? value?.expiresAtMs : item.expiresAtMs) ?? Infinity;
+    const expiries = 'values' in item ? item.values : [item];
+    const expiresAtMs = expiries.reduce((last, each) => Math.max(last, each.expiresAtMs ?? Infinity), 0);
     const isLease = expiresAtMs >= atMs && isForRestore && value?.isLock === true;
     if (isLease) onLease?.();
     return expiresAtMs >= atMs && !isLease;
   };
-  return { moving: () => copy.moving?.() ?? [], next: (maxBytes) => copy.next(maxBytes)?.filter(isWanted) ?? null };
+  const moving = [...moved.values()]
+    .filter((item) => item !== null)
+    .filter(isWanted)
+    .sort((one, other) => (one.key < other.key ? -1 : 1))
+    .map((item) => ({
+      facts: { key: item.movedKey, saved_as: item.key },
+      read: () => ({ ...item, revision: copy.revision + 1 }),
+    }));
+  const next: StateCopy['next'] = (maxBytes) =>
+    copy.next(maxBytes)?.filter((item) => !moved.has(item.key) && isWanted(item)) ?? null;
+  return { moving: () => moving, next };
 }

@@ -8,6 +8,7 @@ import { ReadTransaction } from '../../commands/read.js';
 import { AuthorReader } from '../../kv/batch-authors.js';
 import type { BatchReader } from '../../kv/batch-reader.js';
 import type { Collection } from '../../kv/collections/collection.js';
+import type { ElementReader } from '../../kv/collections/elements.js';
 import { uncompressBatch } from '../../kv/compressed-batch.js';
 import type { Change, ChangeHistory } from '../../kv/history.js';
 import type { KeyString, KvReader } from '../../kv/types.js';
@@ -17,6 +18,7 @@ import { atKnownLevel } from '../../replica/groups/ordered/group-level.js';
 import { KvStateMachine } from '../../state-machine/index.js';
 import type { CheckpointMark, CheckpointStore } from '../../storage/storage.js';
 import type { Chain } from './contents.js';
+import { MoveHistory } from './move-history.js';
 
 export interface KeyChange {
   readonly key: KeyString;
@@ -42,6 +44,12 @@ export interface ReplayedPartition {
   index: number;
   /** True once the state is that of the wanted time. */
   isDone: boolean;
+  /** The time by which a leaderless partition hides expired keys. Each batch sets it to its own, and a replay to the wanted one. */
+  nowMs: number;
+  /** The chain's place, with the present rule for conflicts. */
+  readonly place: Chain['place'];
+  /** Null without a leader, since such a keyspace takes part in no MOVE. */
+  readonly moves: MoveHistory | null;
   readonly memtableBytes: number;
   /** By origin, the position of the last write that the state has. */
   readonly positions: ReadonlyMap<string, number>;
@@ -74,6 +82,8 @@ export class OrderedReplay implements ReplayedPartition {
   readonly chain: Chain;
   index: number;
   isDone = false;
+  nowMs = 0;
+  readonly moves: MoveHistory;
   /** The size of the batches since the last flush. */
   #appliedBytes = 0;
   readonly #store: CheckpointStore;
@@ -88,6 +98,12 @@ export class OrderedReplay implements ReplayedPartition {
     this.#store = store;
     this.#mark = mark;
     this.#kv = atKnownLevel(this.#group, () => KvStateMachine.open(store, mark.meta));
+    const elements = (): ElementReader => assertDefined(this.reader.elementsOf?.(''), 'the state is local');
+    this.moves = new MoveHistory(elements, chain.snapshotIndex === 0 ? -Infinity : chain.fromMs);
+  }
+
+  get place(): Chain['place'] {
+    return this.chain.place;
   }
 
   get #group(): GroupId {
@@ -108,18 +124,23 @@ export class OrderedReplay implements ReplayedPartition {
 
   apply(payload: Uint8Array): void {
     // Values are views of their batch, and a view of the segment would keep all of it in memory.
-    atKnownLevel(this.#group, () => this.#kv.applyBatch(new Uint8Array(payload), null));
-    this.#appliedBytes += payload.length;
+    const batch = uncompressBatch(new Uint8Array(payload));
+    const noteMoves = this.moves.before(batch);
+    atKnownLevel(this.#group, () => this.#kv.applyBatch(batch, null));
+    noteMoves?.();
+    this.#appliedBytes += batch.length;
     this.#history?.trim(0, 0);
   }
 
   *steps(payload: Uint8Array): Generator<readonly ReplayedWrite[], void, undefined> {
     const history = (this.#history ??= this.#keepHistory());
     const batch = uncompressBatch(new Uint8Array(payload));
+    const noteMoves = this.moves.before(batch);
     const [authors, steps] = [new AuthorReader(batch), this.#kv.applyInSteps(batch)];
     this.#appliedBytes += batch.length;
     for (;;) {
       const { done, value } = atKnownLevel(this.#group, () => steps.next());
+      if (done === true) noteMoves?.();
       if (done === true) return yield this.#takeWrites(history, EXPIRY);
       const author = authors.next() ?? ownAuthorOf(value.reader);
       for (let rest = value.commands - 1; rest > 0; rest--) authors.next();

@@ -11,6 +11,8 @@ export interface Cursor {
   readonly term: number;
   /** The term id (engines/log/term-starts.ts). */
   readonly termId: number;
+  /** Set without a leader: the last batch of each origin. `index` then counts the batches up to those, and there are no terms. */
+  readonly vector?: readonly (readonly [origin: string, seq: number, boot: number])[];
 }
 
 /** The `timeMs` of a batch without a timestamp: one that may write, and one that only raises the group's feature level. */
@@ -20,7 +22,7 @@ export const UNTIMED = { write: 0, level: 1 } as const;
 export interface LoggedBatch {
   /** The leader's timestamp plus its lag, which may be later than `LogPage.nowMs`. Without a timestamp, see UNTIMED. */
   readonly timeMs: number;
-  /** The entry's payload, as it is in the log. */
+  /** The entry's payload, as it is in the log. Without a leader, that is a batch of an origin with its header. */
   readonly payload: Uint8Array;
 }
 
@@ -36,6 +38,8 @@ export interface LogPage {
   readonly groupMs: number;
   /** The partition's revision at the replica, which may be beyond the page. */
   readonly revision: number;
+  /** The members of a leaderless group whose writes `completeMs` does not cover. */
+  readonly unheard?: readonly string[] | undefined;
 }
 
 /**
@@ -45,11 +49,12 @@ export interface LogPage {
  * - `replaced`: the name belongs to another group, or to none. Another replica may still have further entries of the cursor's group.
  * - `split`, `dropped`: the same, from a replica that knows of no write after the cursor.
  * - `diverged`: the group has lost the cursor's entry, as by a forced promotion.
+ * - `lost`: no member of a leaderless group has all batches of the cursor, as after the loss of a disk.
  */
-export type Break = 'compacted' | 'replaced' | 'split' | 'dropped' | 'diverged';
+export type Break = 'compacted' | 'replaced' | 'split' | 'dropped' | 'diverged' | 'lost';
 
 /** The breaks after which the other replicas are worth asking, the most informative one first. */
-export const DOUBTFUL_BREAKS: readonly Break[] = ['dropped', 'compacted', 'replaced'];
+export const DOUBTFUL_BREAKS: readonly Break[] = ['dropped', 'compacted', 'lost', 'replaced'];
 
 export interface PartitionSnapshot {
   /** The position of the snapshot. */
@@ -126,12 +131,10 @@ export interface ArchiveSource {
   catalog(): Promise<Catalog>;
   libraries(): Promise<readonly SavedLibrary[]>;
   report(report: Report): Promise<Verdict>;
-  /** Opens a snapshot of a `raft` or `semisync` partition: a fresh one, or with `prefersOrigin` the group's origin if it is left. */
+  /** Opens a snapshot of a partition: a fresh one, or with `prefersOrigin` the group's origin if it is left. */
   openSnapshot(partition: string, prefersOrigin?: boolean): Promise<PartitionSnapshot>;
-  /** Reads the entries after `cursor` behind a read barrier, and asks the replica to retain them for a while. */
-  readLog(partition: string, cursor: Cursor): Promise<LogPage | Break>;
-  /** Yields the frames of a backup's part for a leaderless partition. Throws if the part breaks off. */
-  readCopy(partition: string): AsyncIterable<Uint8Array>;
+  /** Reads the entries after `cursor` behind a read barrier, and asks the replica to retain them for a while. With `among`, only those replicas answer. */
+  readLog(partition: string, cursor: Cursor, among?: readonly string[]): Promise<LogPage | Break>;
 }
 
 /**

@@ -5,7 +5,7 @@ import { hasOpenGap, type ChainTimes } from './timeline.js';
 
 export type Place = Pick<Chain['place'], 'keyspace' | 'partition' | 'partitions'>;
 
-/** A keyspace with a leader, as the catalog has it. */
+/** A keyspace, as the catalog has it. */
 export interface Followed {
   readonly keyspace: string;
   readonly partitions: number;
@@ -37,7 +37,8 @@ export function beginning(
 ): Beginning | null {
   // The keyspace may have been dropped and created again since the catalog was read.
   if (origin === null || origin.lineage !== lifetime?.lineage) return null;
-  if (cursor.index === 0) {
+  const isLeaderless = cursor.vector !== undefined;
+  if (cursor.index === 0 && !(isLeaderless && candidates.length > 0)) {
     const isNew = freeMs > 0 && origin.lineage !== null && candidates.length === 0;
     return isNew ? { times: { fromMs: freeMs + 1, toMs: 0, lastMs: 0 }, parents: [] } : null;
   }
@@ -45,6 +46,8 @@ export function beginning(
   // dropped keyspace with the same name.
   const parents = candidates
     .filter(({ end, revision, toMs }) => end === 'split' && revision === origin.revision && toMs > freeMs)
+    // Without a leader, only the count of batches shows that no concurrent write is missing.
+    .filter((chain) => !isLeaderless || chain.cursor.index === cursor.index)
     .filter((chain) => isUsable(chain) && !hasOpenGap(chain));
   if (parents.length === 0) return null;
   const fromMs = Math.max(...parents.map(finalMsOf));

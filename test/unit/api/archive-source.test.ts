@@ -5,7 +5,6 @@ import { archivesOf, ARCHIVES_MAX, forgetArchive } from '../../../src/api/archiv
 import { localSource } from '../../../src/api/archive-source.js';
 import { submitted } from '../../../src/api/resp/keyspace-promises.js';
 import { CLAIM_MS, type Break, type Cursor, type LogPage, type Report } from '../../../src/transfer/archive/source.js';
-import { FRAME, FrameDecoder } from '../../../src/transfer/backup/format/frames.js';
 import { assertDefined } from '../../../src/base/assert.js';
 import { replicaId } from '../../../src/base/brand.js';
 import { isKvorumError } from '../../../src/base/errors/error.js';
@@ -224,15 +223,11 @@ t.test('one archiver has the claim to a target, and the records are bounded', as
   t.strictSame(await report({ target: '/more' }), { kind: 'granted', reports: 1 });
 });
 
-t.test('a leaderless cluster gives copies, and keeps its record at the replica', async (t) => {
+t.test('a leaderless cluster gives its settings, and keeps its record at the replica', async (t) => {
   const cluster = await VirtualCluster.start(t, { topology: { keyspaces: { default: { engine: 'lww' } } } });
   const node = cluster.node('n1');
   const source = localSource(node.router);
   await put(node, 'key-a');
-  const [decoder, kinds] = [new FrameDecoder(), [] as number[]];
-  for await (const bytes of source.readCopy('default'))
-    for (const { kind } of decoder.read(Buffer.from(bytes))) kinds.push(kind);
-  t.strictSame(kinds, [FRAME.part, FRAME.items, FRAME.partEnd]);
   t.strictSame(Object.keys((await source.catalog()).settings.keyspaces), ['default']);
   t.strictSame(await source.report(REPORT), { kind: 'granted', reports: 1 });
   t.strictSame(await source.report({ ...REPORT, reports: 5 }), { kind: 'granted', reports: 6 });

@@ -1,5 +1,6 @@
 import type { Cursor } from '../../../transfer/archive/source.js';
 import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
+import { cursorAt } from '../../../replica/groups/leaderless/delta-order.js';
 import { encodePage, encodeSnapshot } from '../../archive-frames.js';
 import { forgetArchive } from '../../archive-records.js';
 import { localSource, partitionNamed } from '../../archive-source.js';
@@ -47,6 +48,19 @@ export function neededName(name: string, description: string): Field<string> {
 const PARTITION = needed(queryText('partition', { description: 'As orders/3, or orders' }), '"partition" is missing');
 const TARGET = neededName('target', "The archive's address");
 
+/** A list with a space between its items, none of which has one. */
+function words(name: string, description: string): Field<readonly string[] | undefined> {
+  return converted(text(name, { description }), (value) => value?.split(' '));
+}
+
+const VECTOR = converted(words('vector', 'The last batch of each origin, as origin:seq:boot, with spaces between'), (dots = []) =>
+  dots.map((dot) => {
+    const [, origin, seq, boot] = /^(.+):(\d{1,15}):(\d{1,15})$/.exec(dot) ?? [];
+    if (origin === undefined) throw new KvorumError('bad_request', 'An item of "vector" is not origin:seq:boot');
+    return [origin, Number(seq), Number(boot)] as const;
+  }),
+);
+
 function redirect(exchange: Exchange, location: string): void {
   exchange.json(307, { location }, ['location', location]);
 }
@@ -60,10 +74,10 @@ function sentToHolder(exchange: Exchange, partition: string): boolean {
   return location !== null;
 }
 
-function sendPage(exchange: Exchange, partition: string, cursor: Cursor): void {
+function sendPage(exchange: Exchange, partition: string, cursor: Cursor, among?: readonly string[]): void {
   const hasTail = exchange.router.system?.tails.read(cursor) !== undefined;
-  if (!hasTail && sentToHolder(exchange, partition)) return;
-  const read = localSource(exchange.router).readLog(partition, cursor);
+  if (!hasTail && among === undefined && sentToHolder(exchange, partition)) return;
+  const read = localSource(exchange.router).readLog(partition, cursor, among);
   exchange.later(read, (page) => exchange.send(200, BYTES, encodePage(page)));
 }
 
@@ -129,7 +143,7 @@ export const ARCHIVE_ROUTES: readonly RouteSpec[] = [
     needs: 'backup',
     isAudited: true,
     tag: 'admin',
-    summary: 'A fresh checkpoint of a raft or semisync partition, and its position in the log',
+    summary: 'A fresh checkpoint of a partition, and its position in the log',
     fields: {
       partition: PARTITION,
       origin: queryFlag('origin', { description: 'Prefer the state with which the partition began' }),
@@ -151,6 +165,19 @@ export const ARCHIVE_ROUTES: readonly RouteSpec[] = [
     },
     response: FRAMES,
     handle: (exchange, { partition, ...cursor }) => sendPage(exchange, partition, cursor),
+  }),
+  route('POST', '/admin/archive/deltas', {
+    ...POLLED,
+    id: 'archiveDeltas',
+    summary: 'Like GET /admin/archive/log, for the batches of a leaderless partition that a version vector lacks',
+    fields: {
+      partition: neededName('partition', 'As orders/3, or orders'),
+      group: neededName('group', 'The group of the vector'),
+      vector: VECTOR,
+      among: words('among', 'The replicas that may answer, with spaces between'),
+    },
+    response: FRAMES,
+    handle: (exchange, { among, group, partition, vector }) => sendPage(exchange, partition, cursorAt(group, vector), among),
   }),
   route('POST', '/admin/archive/report', {
     ...POLLED,

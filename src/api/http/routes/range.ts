@@ -2,6 +2,7 @@
 // keys never blocks the replica. A walk that reaches its time limit is answered with a cursor.
 
 import { coversRange } from '../../../access/grants.js';
+import { withDeletion, type Author } from '../../../base/author.js';
 import { revision as toRevision } from '../../../base/brand.js';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
@@ -209,6 +210,8 @@ function deleteRange(exchange: Exchange, values: ValuesOf<typeof DELETE_FIELDS>,
   if (forwardedToLeader(exchange, keyspace, 'write')) return;
   const { order, writeQuorum } = keyspace.can;
   const audit = exchange.flushAuditor();
+  const deletion = { startMs: exchange.router.nowMs(), detail: JSON.stringify(boundsOf(values)) };
+  const author = order || cursorOf(values, false) !== null ? exchange.author : withDeletion(exchange.author, deletion);
   let written: CommandResult | null = null;
   new RangeWalk(exchange, keyspace, values, {
     kind: 'write',
@@ -220,7 +223,7 @@ function deleteRange(exchange: Exchange, values: ValuesOf<typeof DELETE_FIELDS>,
         await markDeletion(exchange.router, keyspace, boundsOf(values));
         exchange.checkRights();
       }
-      written = await deleteKeys(exchange, keyspace, keys);
+      written = await deleteKeys(exchange, keyspace, keys, author);
       return written.operations.filter(({ status }) => status === 'deleted').length;
     },
     onEnd: (deleted, pageRevision, error) => {
@@ -242,10 +245,10 @@ function usedByDelete(values: ValuesOf<typeof DELETE_FIELDS>): Used {
 }
 
 /** Deletes keys with one command. */
-function deleteKeys(exchange: Exchange, keyspace: Keyspace, keys: readonly KeyString[]): Promise<CommandResult> {
+function deleteKeys(exchange: Exchange, keyspace: Keyspace, keys: readonly KeyString[], author: Author | undefined): Promise<CommandResult> {
   return new Promise((resolve, reject) => {
     const waiter: WriteWaiter = {
-      author: exchange.author,
+      author,
       onPut: () => reject(new KvorumError('internal', 'A delete got the result of a put')),
       onResult: (_token, result: CommandResult) => {
         observeWrite(exchange, keyspace, keys[0] ?? '', result);

@@ -1,3 +1,4 @@
+import { withDeletion } from '../../../base/author.js';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import { partlyDone } from '../../../base/errors/partial.js';
 import { LIMITS } from '../../../base/limits.js';
@@ -15,10 +16,10 @@ import { ownPartitions } from '../shards.js';
 /** The keys of one delete command, which takes a few milliseconds. */
 const PAGE = { end: null, limit: 1000, maxBytes: LIMITS.scanBytes, expiredMax: LIMITS.scanKeys } as const;
 
-/** Empties a keyspace, and audits that under the name of the client's command. */
-export async function flush(client: Client, action: string, keyspace: Keyspace): Promise<void> {
+/** Empties a keyspace, and audits that under the name of the client's command, which began at `startMs`. */
+export async function flush(client: Client, action: string, keyspace: Keyspace, startMs: number): Promise<void> {
   try {
-    auditFlush(client, { action, keyspace: keyspace.name, result: 'ok', written: await empty(client, keyspace) });
+    auditFlush(client, { action, keyspace: keyspace.name, result: 'ok', written: await empty(client, keyspace, startMs) });
   } catch (error) {
     const { code, spec } = toKvorumError(error);
     if (spec.retry === 'outcome-unknown')
@@ -28,10 +29,10 @@ export async function flush(client: Client, action: string, keyspace: Keyspace):
 }
 
 /** Resolves to the result of the last write, or to the revision at which the keyspace was found empty. */
-async function empty(client: Client, keyspace: Keyspace): Promise<Flush['written']> {
+async function empty(client: Client, keyspace: Keyspace, startMs: number): Promise<Flush['written']> {
   // A cluster client knows the masters of the selected keyspace only.
   const shard = keyspace === keyspaceOf(client) ? ownPartitions(client.server, keyspace) : undefined;
-  if (merges(keyspace)) return await deleteInPages(client, keyspace, shard);
+  if (merges(keyspace)) return await deleteInPages(client, keyspace, shard, startMs);
   const { keyBytes, valueBytes } = keyspace.limits;
   const calls = { list: [{ name: 'flushdb', args: [] }], keyBytes, valueBytes };
   return await submittedBy(client, keyspace, { operations: [], calls }, shard);
@@ -42,12 +43,15 @@ async function deleteInPages(
   client: Client,
   keyspace: Keyspace,
   shard: RequestOptions | undefined,
+  startMs: number,
 ): Promise<Flush['written']> {
+  const author = withDeletion(client.author, { startMs });
   let deleted = 0;
   let last: Flush['written'] = null;
   const remove = async (keys: readonly KeyString[]): Promise<void> => {
     try {
-      last = await submittedBy(client, keyspace, { operations: keys.map((key) => ({ op: 'delete', key })) });
+      const operations = keys.map((key) => ({ op: 'delete', key }) as const);
+      last = await submittedBy(client, keyspace, { operations }, undefined, author);
       deleted += keys.length;
     } catch (error) {
       // The removal of a collection lists its incremented elements, so a page may not fit one log entry.

@@ -189,9 +189,12 @@ function hasKeys(keyspace: Keyspace): Promise<boolean> {
 }
 
 async function emptyAll(client: Client, action: string, keyspaces: readonly Keyspace[]): Promise<Answer> {
-  for (const [at, keyspace] of keyspaces.entries()) {
+  const startMs = client.server.router.nowMs();
+  // A merging keyspace takes long, and an archive knows the flushes of the others as one command by their times.
+  const ordered = keyspaces.toSorted((one, other) => Number(merges(one)) - Number(merges(other)));
+  for (const [at, keyspace] of ordered.entries()) {
     checkRightsKept(client);
-    await flush(client, action, keyspace).catch((error: unknown) => {
+    await flush(client, action, keyspace, startMs).catch((error: unknown) => {
       const effect = `FLUSHALL has emptied ${at} of ${keyspaces.length} keyspaces`;
       throw at === 0 ? error : partlyDone(effect, toKvorumError(error));
     });

@@ -22,7 +22,7 @@ import { candidatesOf } from '../placement/first-placement.js';
 import { ChildElections } from '../leaders/child-elections.js';
 import type { Floors } from './floors.js';
 import { GroupNames } from './group-names.js';
-import { LogTails } from '../../groups/ordered/log-tails.js';
+import { LogTails } from '../../groups/common/log-tails.js';
 import type { Drop } from '../../system-control.js';
 import { hasArchive, readDrops, readHurry } from './archive-notes.js';
 import { AppliedLibraries } from '../catalog/library-records.js';
@@ -510,7 +510,7 @@ export class SystemGroup {
 
   /** Keeps the end of a member's log for archivers, unless its group goes on at other replicas. */
   #keepTail(member: AnyMember, closing: number): void {
-    if (!this.isArchived || isLeaderless(member)) return;
+    if (!this.isArchived) return;
     const record = this.#records.find((each) => isGroupOf(each, member.group));
     if (record !== undefined && groupsOfRecord(record).includes(sharedGroupId(member.group))) return;
     this.tails.keep(member.logReader.tail(record !== undefined, closing), this.#options.clock.monotonicMs());

@@ -71,8 +71,8 @@ export interface LogRetentionOptions {
   pinned(): Limits | null;
   /** True if a connected follower lacks the entry at `position`. Absent for a group without a leader. */
   isAwaited?(position: LogPosition): boolean;
-  /** The index after which an archiver may still read; null without one. Absent for a group without a leader. */
-  readerIndex?(): LogIndex | null;
+  /** The index after which an archiver may still read a log; null without one. */
+  readerIndex?(log: GroupId): LogIndex | null;
   /** Called when a checkpoint of `applied` is durable, just before the logs are compacted up to `cut`. */
   onCheckpointed(cut: LogPositions, applied: LogPositions): void;
 }
@@ -113,17 +113,18 @@ export class LogRetention {
     const { logBytesMax = Number.POSITIVE_INFINITY, store } = this.#options.member;
     const ownBytes = this.#bytesApplied - (this.#milestones[0]?.bytesApplied ?? this.#bytesApplied);
     const bytes = Math.min(logBytesMax, Math.max(PINNED_LOG_BYTES_MIN, store.bytes, 2 * ownBytes));
-    return this.#readerIndex === Infinity ? bytes : bytes + READER_BYTES_MAX;
+    const isRead = [...this.#options.positions().keys()].some((log) => this.#readerIndex(log) < Infinity);
+    return isRead ? bytes + READER_BYTES_MAX : bytes;
   }
 
-  get #readerIndex(): number {
-    return this.#options.readerIndex?.() ?? Infinity;
+  #readerIndex(log: GroupId): number {
+    return this.#options.readerIndex?.(log) ?? Infinity;
   }
 
   /** The index up to which a log that blocks the WAL is compacted. */
   #unblockingIndex(log: GroupId): number {
     const { log: wal, retainBytes } = this.#options.member;
-    const [index, readerIndex] = [wal.heldBefore(log, retainBytes), this.#readerIndex];
+    const [index, readerIndex] = [wal.heldBefore(log, retainBytes), this.#readerIndex(log)];
     return index <= readerIndex ? index : Math.max(readerIndex, wal.heldBefore(log, retainBytes + READER_BYTES_MAX));
   }
 
@@ -192,14 +193,13 @@ export class LogRetention {
     const { member, milestoneBytes = 0, pinnedBytesMax } = this.#options;
     const cut = new Map<GroupId, LogPosition>();
     const lagBytesMax = Math.min(member.checkpointBytes, member.store.bytes - CHEAP_SNAPSHOT_BYTES);
-    const readerIndex = this.#readerIndex;
     let drop = 0;
     for (const { bytesApplied, positions } of this.#milestones) {
       const behindBytes = this.#bytesApplied - bytesApplied - milestoneBytes;
       const isPinned = pinned !== null && behindBytes < pinnedBytesMax && isBeyond(positions, pinned);
       if (behindBytes < member.retainBytes || isPinned || isBeyond(positions, checkpointed)) break;
       if (behindBytes < lagBytesMax && [...positions.values()].some((at) => this.#options.isAwaited?.(at))) break;
-      const isUnread = [...positions.values()].some(({ index }) => index > readerIndex);
+      const isUnread = [...positions.values()].some(({ index, log }) => index > this.#readerIndex(log));
       if (isUnread && behindBytes < member.retainBytes + READER_BYTES_MAX) break;
       for (const position of positions.values()) if (position.index > 0) cut.set(position.log, position);
       drop++;

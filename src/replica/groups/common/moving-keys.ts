@@ -7,7 +7,7 @@ import { PRIVATE, rangeOfKind, recordOf } from '../../../kv/private-records.js';
 import { decodeItem, PREFIX, type KvBase } from '../../../kv/records.js';
 
 /** Begins the name of an original whose own name a client has reused. */
-const RESCUED_PREFIX = 'kvorum:moved:';
+export const RESCUED_PREFIX = 'kvorum:moved:';
 
 /** The moving keys in the order of their saved names, each with the checkpoint key of its value. */
 export function movingKeysIn(base: KvBase): readonly (readonly [MovingKey, record: string])[] {

@@ -108,12 +108,23 @@ export class BoundedReads extends Reads {
     this.#wait({ waiter, token, isReady, failure }, sinceMs);
   }
 
+  /** Serves a read once the local state has all writes that the live members had at the monotonic time `sinceMs`. */
+  readAfterAlive(sinceMs: number, waitMs: number, waiter: ReadWaiter): void {
+    if (this.stopped !== null) return waiter.onError(0, this.stopped);
+    const { core, self } = this.#options;
+    const lacking = (): readonly ReplicaId[] =>
+      core.aliveMembers().filter((member) => member !== self && this.freshness.sinceMs([member]) < sinceMs);
+    const isReady = (): boolean => lacking().length === 0;
+    if (isReady()) return this.serveNow(waiter, 0, this.#options.reader());
+    const failure = (): KvorumError => new KvorumError('busy', `${self} may lack writes of ${lacking().join(', ')}`);
+    this.#wait({ waiter, token: 0, isReady, failure }, sinceMs, waitMs);
+  }
+
   /** Queues a read that needs answers to digests sent at `sinceMs` or later. */
-  #wait(read: Omit<Waiting, 'deadlineMs'>, sinceMs: number): void {
+  #wait(read: Omit<Waiting, 'deadlineMs'>, sinceMs: number, waitMs = this.#options.requestTimeoutMs): void {
     if (!this.admit(read.waiter, read.token)) return;
-    const { clock, requestTimeoutMs } = this.#options;
-    const nowMs = clock.monotonicMs();
-    this.#waiting.push({ ...read, deadlineMs: nowMs + requestTimeoutMs });
+    const nowMs = this.#options.clock.monotonicMs();
+    this.#waiting.push({ ...read, deadlineMs: nowMs + waitMs });
     if (this.#askedMs < sinceMs) this.#ask(nowMs);
   }
 

@@ -10,7 +10,7 @@ import { unmet } from '../../../kv/dotted/merge.js';
 import type { Command, CommandResult, KeyString, KvReader, ValueRef } from '../../../kv/types.js';
 import { ADVICE } from '../../capabilities.js';
 import type { ChangeFeed } from '../../change-feed.js';
-import type { StateCopy } from '../../group-admin.js';
+import type { GroupLog, StateCopy } from '../../group-admin.js';
 import { GroupKeyspace, type GroupKeyspaceOptions } from '../common/keyspace.js';
 import type {
   Consistency,
@@ -186,6 +186,7 @@ export class LeaderlessKeyspace extends GroupKeyspace {
       onAcknowledged?.(acknowledgedBy(core.coverage([dot]), Math.max(1, required), scope.regionOf));
     };
     return {
+      author: waiter.author,
       needsMember: true,
       onPut: (token, created, at, dot) => {
         report(dot);
@@ -391,6 +392,10 @@ export class LeaderlessKeyspace extends GroupKeyspace {
     if (this.#member.rewindId === 0) return copy;
     copy.close();
     throw new KvorumError('rewinding');
+  }
+
+  get log(): GroupLog {
+    return this.#member.logReader;
   }
 
   get reader(): KvReader {

@@ -33,6 +33,7 @@ import { feedIdentity, LocalChanges } from './changes.js';
 import { LeaderlessEvents } from './events.js';
 import { Intake } from './delivery-window.js';
 import { batchBytes } from './full-sync-join.js';
+import { DeltaReader } from './delta-reader.js';
 import { Digests } from './digests.js';
 import { ReplicationWaits } from './replication-waits.js';
 import { MeetableLevels, requirementOf, type GroupScope } from '../common/levels.js';
@@ -76,6 +77,7 @@ export class LeaderlessMember implements GroupMember {
   readonly sessions: Sessions;
   readonly scrubber: Scrub;
   readonly feed: LocalChanges;
+  readonly logReader: DeltaReader;
   /** The room on this replica's disk; null if it is not monitored. */
   readonly disks: GroupDisks | null;
   readonly copy = (): ReturnType<Transfers['copyItems']> => this.#transfers.copyItems(this.#options.time.nowMs());
@@ -174,8 +176,10 @@ export class LeaderlessMember implements GroupMember {
       kv,
       core,
       closed: () => this.closed || this.#isHalted,
+      readerIndex: (origin) => this.logReader.heldIndex(origin),
       step,
     });
+    this.logReader = this.#createLogReader();
     const mayWrite = (): boolean => !this.#removed && options.maySettle?.() !== false;
     this.#settler = new Settler({ self, core, kv, time: options.time, writes: this.writes, mayWrite });
     this.#restater = new Restater({ kv, writes: this.writes, mayWrite });
@@ -187,6 +191,13 @@ export class LeaderlessMember implements GroupMember {
     kv.merged.onProgress = () => options.keepAlive?.();
     // The promotion of a full sync would forget which writes were skipped.
     kv.skips = (error) => !this.#transfers.finishing && options.halts?.(error) === true;
+  }
+
+  #createLogReader(): DeltaReader {
+    const [core, kv, transfers] = [this.#core, this.#kv, this.#transfers];
+    const isSound = (): boolean =>
+      !(this.closed || this.#isHalted || this.#removed || transfers.finishing) && this.unreadable === null;
+    return new DeltaReader({ member: this.#options, core, kv, bounded: this.bounded, transfers, isSound });
   }
 
   #createFeed(): LocalChanges {
@@ -234,6 +245,7 @@ export class LeaderlessMember implements GroupMember {
       fetch: (level, keys, waiter) => this.reads.fetch(level, keys, waiter),
       canMeet: (level) => this.canMeet(level),
       holders: (dot) => core.coverage([dot]),
+      nowMs: () => options.time.nowMs(),
       merges: () => this.merges,
       merging: mergeQueueOptions(options, {
         state: () => this.#kv.merged,

@@ -1,3 +1,4 @@
+import { withDeletion, type Author } from '../../../base/author.js';
 import type { OriginId, ReplicaId, Revision } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
@@ -11,7 +12,7 @@ import { RecordingTransaction } from '../../../commands/merging/transaction.js';
 import { sizeOfReply } from '../../../commands/reply-limit.js';
 import { EVENT } from '../../../commands/values.js';
 import { encodeNextId, NEXT_ID_KEY } from '../../../kv/collections/elements.js';
-import { COMPARISONS_LEVEL, FORMAT_LEVEL, GENERATIONS_LEVEL } from '../../../kv/feature-level.js';
+import { COMPARISONS_LEVEL, FORMAT_LEVEL, GENERATIONS_LEVEL, MERGE_AUTHORS_LEVEL } from '../../../kv/feature-level.js';
 import type { EffectWriter, Settled } from '../../../kv/merged/effects.js';
 import type { GroupReader } from '../../../kv/merged/reader.js';
 import type { MergedState } from '../../../kv/merged/state.js';
@@ -90,6 +91,9 @@ export class MergeExecutor {
   readonly #recorder: EffectRecorder;
   readonly #projection: Projection;
   readonly #callOptions: CallOptions;
+  readonly #namesAuthors: boolean;
+  /** True if the running command has emptied the partition. */
+  #hasFlushed = false;
 
   constructor(options: MergeExecutorOptions, writer: EffectWriter) {
     const { keepAlive } = options;
@@ -103,6 +107,7 @@ export class MergeExecutor {
     this.nowMs = reader.nowMs;
     this.#options = options;
     this.#writer = writer;
+    this.#namesAuthors = options.level() >= MERGE_AUTHORS_LEVEL;
     this.#recorder = recorder;
     this.#projection = new Projection(new AppliedKeys(reader), keepAlive);
     this.#projection.begin(this.nowMs, options.stepMs?.());
@@ -122,13 +127,16 @@ export class MergeExecutor {
   }
 
   /** Runs a command and adds its effects to the batch, or returns its error and adds nothing. */
-  run(command: MergeCommand): Outcome | KvorumError {
+  run(command: MergeCommand, author?: Author): Outcome | KvorumError {
+    this.#hasFlushed = false;
     const outcome = this.#stage(command);
     if (outcome instanceof KvorumError) this.#recorder.effects.rollBack();
     const effects = this.#recorder.effects.take();
     const settled = command.upkeep?.settled;
-    if (!(outcome instanceof KvorumError))
-      this.#writer.addCommand(settled === undefined ? effects : [...effects, { kind: 'settle', ...settled }]);
+    if (outcome instanceof KvorumError) return outcome;
+    const named = this.#hasFlushed ? withDeletion(author, { startMs: this.nowMs }) : author;
+    const all = settled === undefined ? effects : [...effects, { kind: 'settle', ...settled } as const];
+    this.#writer.addCommand(all, this.#namesAuthors ? named : undefined);
     return outcome;
   }
 
@@ -157,6 +165,7 @@ export class MergeExecutor {
       const refusal = admitStaged(disks, projection, { tx, hasScripts, askedAt: self, receiptBytes: 0 });
       if (refusal !== null) return refusal;
     }
+    this.#hasFlushed = tx instanceof RecordingTransaction && tx.hasFlushed;
     const { published } = tx;
     const { operations } = NOTHING;
     projection.commit(tx);

@@ -45,6 +45,7 @@ export class MergeRequest implements WriteWaiter {
   /** The reads that were queued between this write and the next one. */
   reads: (readonly [ReadWaiter, number])[] | null = null;
   readonly waiter: WriteWaiter;
+  readonly author: WriteWaiter['author'];
 
   /** Copies the command's bytes, since the caller may reuse its buffers. */
   constructor(command: MergeCommand, waiter: WriteWaiter, token: number, level: Level, seenCounter: number) {
@@ -53,6 +54,7 @@ export class MergeRequest implements WriteWaiter {
     this.level = level;
     this.seenCounter = seenCounter;
     this.waiter = waiter;
+    this.author = waiter.author;
   }
 
   #copyOf(command: MergeCommand): MergeCommand {
@@ -153,7 +155,7 @@ export class MergeQueue {
       // see the result. So the conversion runs alone.
       const runsAlone = request.command.restated !== undefined;
       if (runsAlone && count > 0) break;
-      request.outcome = executor.run(request.command);
+      request.outcome = executor.run(request.command, request.author);
       // This request and all later ones stay queued, so that they are forwarded to a peer in order.
       if (isDamage(request.outcome) && this.#options.expectsHandover?.(request.outcome) === true) break;
       count++;

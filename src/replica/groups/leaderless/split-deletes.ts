@@ -27,6 +27,10 @@ export class SplitDeletes implements WriteWaiter {
     return only ? new SplitDeletes(operations) : null;
   }
 
+  get author(): WriteWaiter['author'] {
+    return this.#waiter?.author;
+  }
+
   run(waiter: WriteWaiter, token: number, submit: (one: Command, part: WriteWaiter, at: number) => void): void {
     this.#waiter = waiter;
     this.#token = token;

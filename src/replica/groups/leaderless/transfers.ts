@@ -6,6 +6,7 @@ import {
   term,
   type GroupId,
   type LogIndex,
+  type OriginId,
   type ReplicaId,
 } from '../../../base/brand.js';
 import type { Dot, Vector } from '../../../base/dot.js';
@@ -45,7 +46,7 @@ const MILESTONE_BYTES_MIN = 1024;
 /** While a full sync is sent, batches after its state are kept, up to this many times retainBytes. */
 const PINNED_RETAIN_FACTOR = 4;
 /** Placeholders for a leaderless checkpoint's term and membership; its `index` only counts the checkpoints. */
-const UNUSED = { term: term(1), membership: { index: logIndex(0), membership: UNKNOWN_MEMBERSHIP } };
+export const UNUSED = { term: term(1), membership: { index: logIndex(0), membership: UNKNOWN_MEMBERSHIP } };
 
 export interface TransfersOptions {
   readonly member: LeaderlessMemberOptions;
@@ -53,6 +54,8 @@ export interface TransfersOptions {
   readonly kv: DottedKv;
   readonly core: Omit<Leaderless, 'step' | 'drain'>;
   readonly closed: () => boolean;
+  /** See LogRetentionOptions.readerIndex. */
+  readonly readerIndex: (origin: OriginId) => LogIndex | null;
   readonly step: (event: LeaderlessEvent) => void;
 }
 
@@ -114,6 +117,7 @@ export class Transfers extends StateTransfers {
       mark: () => this.#nextMark,
       termOf: (log, index) => term(core.bootOf(originIn(log), index)),
       pinned: () => this.#pinned,
+      readerIndex: (log) => this.#options.readerIndex(originIn(log)),
       onCheckpointed: (cut) => {
         step({ type: 'checkpointed', cut: new Map([...cut].map(([log, { index }]) => [originIn(log), index])) });
         logger.info('checkpoint_written', { group, count: this.checkpointCount, origins: cut.size });

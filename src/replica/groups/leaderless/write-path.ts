@@ -29,6 +29,8 @@ export interface WritePathOptions extends WritesOptions, FetchingWritesOptions {
   readonly compresses: boolean;
   /** Whether writes wait for a memtable flush. */
   isStalled(): boolean;
+  /** The cluster time, by which an archive dates a batch. */
+  nowMs(): number;
   /** Whether new writes go into merge batches. */
   merges(): boolean;
   queuedTooLong(): KvorumError;
@@ -141,7 +143,7 @@ export class WritePath extends Writes {
   }
 
   /** A merge batch has the time that its commands have seen, since members compare it with deadlines. */
-  protected propose(batch: WriteBatch, wallMs = this.#options.clock.wallMs()): void {
+  protected propose(batch: WriteBatch, wallMs = this.#options.nowMs()): void {
     if (this.#holding) return this.park(batch);
     const { id, payload, seenCounter, tokens } = batch;
     this.table.propose(batch, null, term(0));

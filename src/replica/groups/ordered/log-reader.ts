@@ -8,22 +8,26 @@ import { decodeMeta, encodeMeta, FRESH } from '../../../kv/records.js';
 import { createSnapshotSource } from '../../../storage/checkpoint/snapshot-chunks.js';
 import type { SnapshotSource } from '../../../storage/storage.js';
 import type { LogBreak, LogCursor, LogSlice, LogSnapshot } from '../../group-admin.js';
+import { TAIL_BYTES, type LogTail } from '../common/log-tails.js';
 import type { MemberOptions } from '../common/options.js';
+import { PAGE_BYTES, ReaderHolds } from '../common/reader-holds.js';
 import type { AppliedState } from './applied-state.js';
 import type { OrderedEffects, OrderedEngine } from './engine.js';
-import { isSameTerm, type LogTail } from './log-tails.js';
 
 /** A page ends with the entry that fills it. The overhead bounds the number of tiny entries. */
-const PAGE = { bytes: 4 * 1024 * 1024, entryOverheadBytes: 128 } as const;
-/** A position is retained for `ms` after it was read. Only the lowest position of each `stepMs` is remembered. */
-const HOLD = { ms: 60_000, stepMs: 5000 } as const;
-
-/** The size of one tail, and of the tails of a keyspace beyond their unread entries: the writes of half a second at the highest rate. */
-const TAIL_BYTES = 16 * 1024 * 1024;
+const PAGE = { bytes: PAGE_BYTES, entryOverheadBytes: 128 } as const;
 /** The index of the checkpoint with which the child of a split begins (`SPLIT_POINT` in control/splits/split.ts). */
 const CHILD_INDEX = 1;
 
 type Log = OrderedEngine<never, OrderedEffects>;
+
+type TermOf = Pick<LogCursor, 'term' | 'termId'>;
+
+/** A forced promotion may reuse the number of a term, but not its id. */
+function isSameTerm(one: TermOf, other: TermOf): boolean {
+  const isUnknown = one.termId === UNKNOWN_ID || other.termId === UNKNOWN_ID;
+  return one.term === other.term && (isUnknown || one.termId === other.termId);
+}
 
 export interface LogReaderOptions {
   readonly member: Pick<MemberOptions, 'clock' | 'group' | 'store'>;
@@ -39,32 +43,23 @@ export interface LogReaderOptions {
 /** Serves a member's checkpoint and its applied entries to archivers, and remembers the entries that they still need. */
 export class LogReader {
   readonly #options: LogReaderOptions;
-  /** Oldest first. */
-  readonly #holds: { readonly sinceMs: number; index: LogIndex }[] = [];
+  readonly #holds: ReaderHolds;
 
   /** The cursor's index in the last read. */
   #readIndex = Infinity;
 
   constructor(options: LogReaderOptions) {
     this.#options = options;
+    this.#holds = new ReaderHolds(options.member.clock);
   }
 
   /** The index after which a reader may still ask for entries; null without a recent reader. */
   get heldIndex(): LogIndex | null {
-    if (this.#holds.length > 0) this.#expire();
-    return this.#holds.length === 0 ? null : logIndex(Math.min(...this.#holds.map(({ index }) => index)));
-  }
-
-  #expire(): void {
-    const oldestMs = this.#options.member.clock.monotonicMs() - HOLD.ms - HOLD.stepMs;
-    while ((this.#holds[0]?.sinceMs ?? Infinity) < oldestMs) this.#holds.shift();
+    return this.#holds.indexIn(this.#options.member.group);
   }
 
   #hold(index: LogIndex): void {
-    this.#expire();
-    const [latest, nowMs] = [this.#holds.at(-1), this.#options.member.clock.monotonicMs()];
-    if (latest === undefined || nowMs - latest.sinceMs >= HOLD.stepMs) this.#holds.push({ sinceMs: nowMs, index });
-    else if (index < latest.index) latest.index = index;
+    this.#holds.hold(new Map([[this.#options.member.group, index]]));
   }
 
   /** The log of a semisync member that awaits a full sync may not lead to the member's applied state. */
@@ -133,17 +128,17 @@ export class LogReader {
     // A follower may lack the last writes, unless it has applied the entry with which a split closes the group.
     const isWhole = isSplit ? (state.reader.closed ?? 0) > 0 : log.role === 'leader';
     const end = !isWhole ? 'replaced' : isSplit ? 'split' : 'dropped';
-    const cursor = this.#cursorAt(log, state);
-    return {
-      groupMs: this.#options.groupMs(),
-      start,
-      cursor,
-      entries: entries.reverse(),
-      termStarts: log.termStarts,
-      bytes,
-      revision: state.revision,
-      end,
+    const [cursor, groupMs] = [this.#cursorAt(log, state), this.#options.groupMs()];
+    const [{ termStarts }, { revision }] = [log, state];
+    entries.reverse();
+    const read = (asked: LogCursor): LogSlice | LogBreak => {
+      const known = asked.index - start.index;
+      const term = (known === 0 ? start : entries[known - 1])?.term;
+      const termId = startAt(termStarts, logIndex(asked.index))?.id ?? UNKNOWN_ID;
+      if (term === undefined || !isSameTerm(asked, { term, termId })) return 'replaced';
+      return known === entries.length ? end : { entries: entries.slice(known), cursor, isLast: false, revision, groupMs };
     };
+    return { group: cursor.group, bytes, read };
   }
 
   /** Opens the state with which the group began: an empty one, or its part of a parent. Null if that state or a later entry is gone. */

@@ -156,13 +156,22 @@ export function choose(
       isBegun && plan.lacking.length > 0
         ? `, which is in a gap of ${plan.lacking.join(', ')}; --keyspace restores others`
         : '';
-    const detail = `${why}${address} cannot restore ${what}${gap}. ${nearestText(contents, keyspaces, at ?? Infinity)}`;
+    const detail = `${why}${address} cannot restore ${what}${gap}. ${copiesText(contents, plan.lacking, at ?? Infinity)}${nearestText(contents, keyspaces, at ?? Infinity)}`;
     throw new KvorumError(damage.length > 0 ? 'archive_damaged' : 'time_not_archived', detail);
   }
   const absent = keyspaces.find((name) => !plan.choices.some(({ keyspace }) => keyspace === name));
   if (absent === undefined || allowsAbsent) return plan;
   const detail = `${address} has no keyspace ${absent} at that time. kvorum archive show lists the time before a drop`;
   throw new KvorumError('time_not_archived', detail);
+}
+
+/** Names the last copy before `atMs` of each keyspace that has one. */
+function copiesText(contents: Contents, keyspaces: readonly string[], atMs: number): string {
+  const texts = keyspaces.map((name) => {
+    const copy = recordsOf(contents, 'copy').findLast((each) => each.keyspace === name && each.atMs < atMs);
+    return copy && `${name} has an older copy, which --keyspace ${name} --at ${utcText(copy.atMs)} restores. `;
+  });
+  return texts.join('');
 }
 
 function nearestText(contents: Contents, keyspaces: readonly string[], atMs: number): string {
@@ -172,7 +181,7 @@ function nearestText(contents: Contents, keyspaces: readonly string[], atMs: num
   return options.length === 0 ? 'It has no restorable time' : `The nearest: ${options.join(' and ')}`;
 }
 
-/** States the time of the result, and that of each leaderless keyspace. */
+/** States the time of the result, and that of each copy. */
 function timeLines(choices: readonly Choice[], atMs: number): readonly string[] {
   const reachedMs = atMs === Infinity ? Math.min(...choices.filter((choice) => 'chains' in choice).map(reachOf)) : atMs;
   const zoned = (ms: number): string => [...new Set([localText(ms), utcText(ms)])].join(' = ');

@@ -1,11 +1,10 @@
 /** A cluster as the source of an archive, through the routes under /admin/archive. */
-import type { Buffer } from 'node:buffer';
 import type { IncomingMessage } from 'node:http';
 import { json } from 'node:stream/consumers';
 import { bodiesOf, decodePage } from '../../../api/archive-frames.js';
-import { DOUBTFUL_BREAKS, type ArchiveSource, type Catalog, type PartitionSnapshot, type Verdict } from '../source.js';
+import { DOUBTFUL_BREAKS, type ArchiveSource, type Catalog, type Cursor, type PartitionSnapshot, type Verdict } from '../source.js';
 import type { SavedLibrary } from '../../backup/format/documents.js';
-import { FRAME, FrameDecoder } from '../../backup/format/frames.js';
+import { performance } from '../../../base/timers.js';
 import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
 import { messageOf } from '../../../base/errors/is-error.js';
 import type { KvorumClient } from '../../../client/client.js';
@@ -18,7 +17,9 @@ const POLL_MS = 3000;
 /** A stream may be silent for long, during a checkpoint or under backpressure. Pings show that its replica still runs. */
 const STREAM = { silenceMs: 600_000, pingEveryMs: 1000 } as const;
 /** The errors that every replica would give. */
-const FINAL: ReadonlySet<string> = new Set(['bad_request', 'forbidden', 'unauthenticated', 'unsupported_by_engine']);
+const FINAL: ReadonlySet<string> = new Set(['bad_request', 'forbidden', 'unauthenticated']);
+/** The answers of a replica of 0.9 to the requests for a leaderless partition. */
+const OUTDATED: ReadonlySet<string> = new Set(['unsupported_by_engine', 'route_not_found']);
 
 interface Request<Result> {
   /** Requests with one subject stay at the replica that has served the last of them, since it retains the log. */
@@ -27,6 +28,8 @@ interface Request<Result> {
   /** Makes the request a POST. */
   readonly body?: object;
   readonly isStream?: true;
+  /** Skips the replicas that have failed lately, since a silent one would delay every poll. */
+  readonly isOptional?: boolean;
   read(response: IncomingMessage): Promise<Result>;
   /** Ranks a result that another replica may improve on, the best one with 0; -1 for any other result. */
   poorness?(result: Result): number;
@@ -35,6 +38,11 @@ interface Request<Result> {
 /** A body that breaks off or fails its checksum is a fault of the connection, and so worth a retry. */
 function brokenOff(error: unknown): KvorumError {
   return new KvorumError('cannot_connect', `A replica's answer broke off: ${messageOf(error)}`, { cause: error });
+}
+
+function outdated({ base }: Endpoint): KvorumError {
+  const detail = `${base} runs a release before 0.10, from which a leaderless keyspace cannot be archived. Upgrade one of its replicas`;
+  return new KvorumError('unsupported_by_engine', detail);
 }
 
 async function* whole(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
@@ -63,6 +71,7 @@ class Replicas {
     const [poor, errors]: [Result[], KvorumError[]] = [[], []];
     // The loop also visits the endpoints that redirects add.
     for (const endpoint of candidates) {
+      if (request.isOptional === true && endpoint.avoidUntilMs > performance.now()) continue;
       try {
         const response = await this.#open(endpoint, request);
         if (typeof response === 'string') {
@@ -80,7 +89,7 @@ class Replicas {
       } catch (error) {
         if (!isKvorumError(error) || FINAL.has(error.code)) throw error;
         if (error.code === 'cannot_connect' || error.code === 'read_timeout') this.#requests.avoid(endpoint);
-        errors.push(error);
+        errors.push(OUTDATED.has(error.code) ? outdated(endpoint) : error);
       }
     }
     this.#lastServed.delete(request.subject);
@@ -161,23 +170,15 @@ async function catalogOf(response: IncomingMessage): Promise<Catalog> {
   };
 }
 
-async function* copyOf(replicas: Replicas, partition: string): AsyncGenerator<Uint8Array> {
-  const reads = { collections: 'true', expiring_fields: 'true', long_keys: 'true', moving: 'false' };
-  const path = `/admin/backup${query({ keyspace: partition, ...reads })}`;
-  const read = (response: IncomingMessage): Promise<AsyncIterable<Buffer>> => Promise.resolve(response);
-  yield* whole(framesOfPart(await replicas.ask({ subject: partition, path, isStream: true, read })));
-}
-
-async function* framesOfPart(stream: AsyncIterable<Buffer>): AsyncGenerator<Buffer> {
-  const decoder = new FrameDecoder();
-  let isWhole = false;
-  for await (const chunk of stream) {
-    for (const { bytes, kind } of decoder.read(chunk)) {
-      isWhole = kind === FRAME.partEnd;
-      yield bytes;
-    }
-  }
-  if (!isWhole) throw new Error('its last frame is missing');
+/** A version vector may be too long for a query. */
+function pageRequest(
+  partition: string,
+  { group, index, term, termId, vector }: Cursor,
+  among: readonly string[] | undefined,
+): Pick<Request<unknown>, 'body' | 'path'> {
+  if (vector === undefined) return { path: `/admin/archive/log${query({ partition, group, index, term, term_id: termId })}` };
+  const dots = vector.map((dot) => dot.join(':')).join(' ');
+  return { path: '/admin/archive/deltas', body: { partition, group, vector: dots || undefined, among: among?.join(' ') } };
 }
 
 export function clusterSource(client: KvorumClient): ArchiveSource {
@@ -217,13 +218,13 @@ export function clusterSource(client: KvorumClient): ArchiveSource {
         isStream: true,
         read: snapshotOf,
       }),
-    readLog: (partition, { group, index, term, termId }) =>
+    readLog: (partition, cursor, among) =>
       replicas.ask({
-        subject: partition,
-        path: `/admin/archive/log${query({ partition, group, index, term, term_id: termId })}`,
+        subject: among === undefined ? partition : `${partition} unheard`,
+        ...pageRequest(partition, cursor, among),
+        isOptional: among !== undefined,
         read: decodePage,
         poorness: (page) => (typeof page === 'string' ? DOUBTFUL_BREAKS.indexOf(page) : -1),
       }),
-    readCopy: (partition) => copyOf(replicas, partition),
   };
 }

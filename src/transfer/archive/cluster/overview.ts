@@ -29,7 +29,7 @@ export interface Overview {
     /** The command that takes it back; absent if the archive has none of its keyspaces at that time. */
     readonly rewind?: string;
   })[];
-  /** The times of the copies of each leaderless keyspace. */
+  /** The times of the copies that 0.9 has made of each leaderless keyspace. Each restores only its own time. */
   readonly copies: Readonly<Record<string, readonly string[]>>;
   readonly damage: readonly string[];
 }
@@ -37,9 +37,10 @@ export interface Overview {
 /** The chains may end a little before the catalog does, since an idle partition is read less often. That is no gap. */
 const OPEN_GAP_MS = 30_000;
 
-function gapsOf(contents: Contents): Overview['gaps'] {
-  const spans = restorableSpans(contents);
-  const { catalogMs } = contents.summary;
+function gapsOf(contents: Contents, isCopied: boolean): Overview['gaps'] {
+  const { catalogMs, fromMs: beginMs } = contents.summary;
+  // An archive of 0.9 begins with a gap of its leaderless keyspaces.
+  const spans = [...(isCopied ? [[0, beginMs - 1] as const] : []), ...restorableSpans(contents)];
   const names = new Set(recordsOf(contents, 'lifetime').map(({ keyspace }) => keyspace));
   const ofEach = [...names].flatMap((name) => restorableSpans(contents, [name]));
   const edges = [...new Set(ofEach.flatMap(([fromMs, toMs]) => [fromMs, toMs + 1]))].sort((one, other) => one - other);
@@ -87,13 +88,15 @@ export async function overviewOf(target: ArchiveTarget, found: Survey, isSurveye
   const copies = new Map<string, string[]>();
   for (const { atMs, keyspace } of recordsOf(contents, 'copy'))
     copies.set(keyspace, [...(copies.get(keyspace) ?? []), utcText(atMs)]);
+  // The single times that copies restore are listed apart.
+  const chained = { ...contents, records: new Map([...contents.records].filter(([, { kind }]) => kind !== 'copy')) };
   return {
     target: target.address,
     cluster: contents.summary.cluster,
     objects: names.size,
     bytes,
-    restorable: restorableSpans(contents).map(([fromMs, toMs]) => ({ from: utcText(fromMs), to: utcText(toMs) })),
-    gaps: gapsOf(contents),
+    restorable: restorableSpans(chained).map(([fromMs, toMs]) => ({ from: utcText(fromMs), to: utcText(toMs) })),
+    gaps: gapsOf(chained, copies.size > 0),
     deletions: deletionsOf(contents).map((deletion) => shownDeletion(target.address, contents, deletion)),
     copies: Object.fromEntries(copies),
     damage: damage.map(({ message }) => message),

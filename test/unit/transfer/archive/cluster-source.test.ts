@@ -10,11 +10,10 @@ import {
   type LogPage,
   type Report,
 } from '../../../../src/transfer/archive/source.js';
-import { FRAME } from '../../../../src/transfer/backup/format/frames.js';
 import { clusterSource } from '../../../../src/transfer/archive/cluster/cluster-source.js';
 import { KvorumClient } from '../../../../src/client/client.js';
 import { IDS, Nodes } from '../../../fixtures/nodes.js';
-import { retryUntil } from '../../../fixtures/until.js';
+import { retryUntil, until } from '../../../fixtures/until.js';
 
 const REPORT: Report = {
   target: '/srv/ä',
@@ -76,9 +75,16 @@ t.test('an archiver follows real replicas, and the cluster tells when it falls b
   const ofFollower = await clusterSource(clientOf(t, bases.slice(0, 1))).openSnapshot('pair');
   ofFollower.close();
   t.equal(ofFollower.place.engine, 'semisync');
-  let lastKind;
-  for await (const frame of source.readCopy('loose')) lastKind = frame[8];
-  t.equal(lastKind, FRAME.partEnd);
+  const loose = await source.openSnapshot('loose');
+  loose.close();
+  using looseClient = new KvorumClient({ nodes: bases, keyspace: 'loose' });
+  await looseClient.put('like', 'x');
+  const liked = await until('the delta', async () => {
+    const page = (await source.readLog('loose', loose.cursor, ['n2'])) as LogPage;
+    return page.batches.length > 0 && page;
+  });
+  t.strictSame([liked.cursor.index, liked.unheard, textOf(liked).includes('like')], [1, [], true]);
+  t.strictSame(((await source.readLog('loose', liked.cursor)) as LogPage).batches, []);
 
   const deleteRange = async (): Promise<readonly [number, string]> => {
     await client.put('user:1', 'x');

@@ -130,11 +130,9 @@ class Archived {
             ? Promise.reject(new KvorumError('busy'))
             : this.#ask((source) => source.openSnapshot(name, prefersOrigin)),
         readLog: (...args) => this.#ask((source) => source.readLog(...args)),
-        readCopy: (partition) => localSource(this.router).readCopy(partition),
       },
       target: this.#target,
       keepMs,
-      copyEveryMs: 3_600_000,
       newWriter: () => `w${++this.#writers}`,
       onNotice: (text) => this.notices.push(text),
       tuning: { busyMs: 300, idleMs: 300, auditMs: 2000 },
@@ -213,7 +211,7 @@ class Archived {
   }
 }
 
-for (const engine of ['raft', 'semisync']) {
+for (const engine of ['raft', 'semisync', 'lww']) {
   t.test(`${engine}: a creation and two splits leave no gap, and a drop loses no write`, async (t) => {
     const archived = await Archived.start(t);
     const system = archived.router.system!;
@@ -343,9 +341,7 @@ for (const folder of ['', 'data/', 'log/']) {
       await archived.cluster.sleep(3000);
       await archived.put('default');
       const keys = await archived.keysAt(await archived.caughtUp(), Infinity);
-      // The copy of `loose` is older than its write, unless the copy was lost and made again.
-      const expected = archived.writes.slice(folder === 'log/' ? 1 : 0).map(({ key }) => key);
-      t.strictSame(keys, new Set(expected));
+      t.strictSame(keys, new Set(archived.writes.map(({ key }) => key)));
       await archived.cluster.sleep(5000);
       t.equal(archived.notices.filter((text) => text.includes('has lost objects')).length, 1);
     },

@@ -39,11 +39,11 @@ export class RemoteSource implements ArchiveSource {
   libraries: ArchiveSource['libraries'] = () => this.#askAny('system', (source) => source.libraries());
   report: ArchiveSource['report'] = (report) => this.#askAny('system', (source) => source.report(report));
 
-  readLog: ArchiveSource['readLog'] = (partition, cursor) =>
+  readLog: ArchiveSource['readLog'] = (partition, cursor, among) =>
     this.#askAny(
-      partition,
+      among === undefined ? partition : `${partition} unheard`,
       async (source) => {
-        const page = await source.readLog(partition, cursor);
+        const page = await source.readLog(partition, cursor, among);
         if (typeof page === 'string') return page;
         return { ...page, batches: page.batches.map((each) => ({ ...each, payload: new Uint8Array(each.payload) })) };
       },
@@ -56,14 +56,6 @@ export class RemoteSource implements ArchiveSource {
       const close = (): void =>
         void peer.process.request(() => peer.process.served === peer.served && snapshot.close());
       return { ...snapshot, chunks: this.#stream(peer, snapshot.chunks[Symbol.asyncIterator]()), close };
-    });
-  }
-
-  async *readCopy(partition: string): AsyncGenerator<Uint8Array> {
-    yield* await this.#askAny(partition, async (source) => {
-      const frames: Uint8Array[] = [];
-      for await (const frame of source.readCopy(partition)) frames.push(new Uint8Array(frame));
-      return frames;
     });
   }
 
