@@ -108,7 +108,12 @@ async function readSlice(router: Router, name: string, cursor: Cursor): Promise<
     .catch((error: Error) => fromTail() ?? Promise.reject(error));
 }
 
-async function readLog(router: Router, name: string, cursor: Cursor, among?: readonly string[]): Promise<LogPage | Break> {
+async function readLog(
+  router: Router,
+  name: string,
+  cursor: Cursor,
+  among?: readonly string[],
+): Promise<LogPage | Break> {
   if (among?.includes(router.self) === false) throw new KvorumError('not_member', 'Another replica was asked for');
   const askedMs = router.nowMs();
   let slice = await readSlice(router, name, cursor);

@@ -82,7 +82,7 @@ function partitionOfSlot(slot: number, partitions: number): number {
 }
 
 /** The longest hash tag that `slotTagOf` takes over from its key. */
-const TAG_BYTES_MAX = 64;
+export const TAG_BYTES_MAX = 64;
 
 /** A short hash tag, with its braces, in the hash slot of `key`. */
 export function slotTagOf(key: string, hashSeed?: number): string {

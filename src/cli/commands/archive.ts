@@ -59,7 +59,11 @@ function runCommand(): Command {
       "confirm a shorter --keep, which deletes history, by naming the archive's present one",
       duration,
     )
-    .option('--copy-every <time>', 'take the snapshots of leaderless keyspaces more often than daily, which shortens a replay', duration)
+    .option(
+      '--copy-every <time>',
+      'take the snapshots of leaderless keyspaces more often than daily, which shortens a replay',
+      duration,
+    )
     .addHelpText('after', examples('archive run s3://bucket/shop --keep 30d', 'archive run /mnt/archive/shop'))
     .action(run);
 }

@@ -5,7 +5,12 @@ import { formatTable } from './table.js';
 import { visible } from './visible.js';
 import { bytesText } from '../../transfer/shared/progress.js';
 
-const ACTIONS: Readonly<Record<Deletion['action'], string>> = { flush: 'flush', drop: 'drop', range: 'deletion of', rewind: 'rewind' };
+const ACTIONS: Readonly<Record<Deletion['action'], string>> = {
+  flush: 'flush',
+  drop: 'drop',
+  range: 'deletion of',
+  rewind: 'rewind',
+};
 
 export function overviewText({
   bytes,

@@ -215,8 +215,10 @@ export class DottedKv implements DottedStateMachine {
   /** Like `apply`, and yields after each command, when the state may be read. Throws DecodeError. */
   *applyInSteps(batch: AppliedBatch): Generator<void, void> {
     const context = this.#begin(batch, null);
-    if (isMergeBatch(batch.payload))
-      return yield* applyMergeSteps(this.merged, { ...batch, origin: context.dot.origin }, this.#hostOf(context.write));
+    if (isMergeBatch(batch.payload)) {
+      yield* applyMergeSteps(this.merged, { ...batch, origin: context.dot.origin }, this.#hostOf(context.write));
+      return;
+    }
     const reader = new BatchReader(batch.payload);
     for (let position = 0; this.#applyNext(reader, position, context); position++) yield;
   }

@@ -80,7 +80,15 @@ export class CatalogFollower {
     const { abandonedMs: beforeMs = null, atMs = 0, endedMs: untilMs = null, keyspaces = [] } = rewind ?? {};
     if (beforeMs === null || (untilMs ?? Infinity) < writer.summary.fromMs) return;
     const id = `rewind-${beforeMs}`;
-    const record = { kind: 'deletion', id, action: 'rewind', detail: `to ${utcText(atMs)}`, keyspaces, beforeMs, untilMs } as const;
+    const record = {
+      kind: 'deletion',
+      id,
+      action: 'rewind',
+      detail: `to ${utcText(atMs)}`,
+      keyspaces,
+      beforeMs,
+      untilMs,
+    } as const;
     if (!isDeepStrictEqual(writer.records.get(id), record)) writer.put(record, untilMs ?? 0);
   }
 

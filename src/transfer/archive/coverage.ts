@@ -71,14 +71,18 @@ function lifetimesOf(contents: Table, names: readonly string[]): readonly Lifeti
 /** The times inside the rewinds of the named keyspaces, or of all. */
 export function rewindSpans(contents: Table, names: readonly string[]): readonly Span[] {
   const rewinds = recordsOf(contents, 'deletion').filter(
-    ({ action, keyspaces }) => action === 'rewind' && (names.length === 0 || keyspaces.some((name) => names.includes(name))),
+    ({ action, keyspaces }) =>
+      action === 'rewind' && (names.length === 0 || keyspaces.some((name) => names.includes(name))),
   );
   return union(rewinds.map(({ beforeMs, untilMs }) => [beforeMs + 1, untilMs ?? Infinity]));
 }
 
 /** The times at which each of the keyspaces is either restored, or known not to have existed. */
 export function restorableSpans(contents: Table, names: readonly string[] = []): readonly Span[] {
-  const outside = ([fromMs, toMs]: Span): readonly Span[] => [[-Infinity, fromMs - 1], [toMs + 1, Infinity]];
+  const outside = ([fromMs, toMs]: Span): readonly Span[] => [
+    [-Infinity, fromMs - 1],
+    [toMs + 1, Infinity],
+  ];
   return rewindSpans(contents, names).map(outside).reduce(intersection, loggedSpans(contents, names));
 }
 
@@ -103,10 +107,9 @@ export function deletionsOf(contents: Table): readonly Deletion[] {
     const isFinal = ({ isFinal: has, place, toMs }: Chain): boolean =>
       has === true && place.keyspace === keyspace && toMs >= beforeMs && toMs <= (lifetime.toMs ?? 0);
     const laterS = Math.ceil(((lifetime.toMs ?? 0) - beforeMs) / 1000);
-    const detail =
-      recordsOf(contents, 'chain').some(isFinal)
-        ? ''
-        : `up to ${laterS} s later, with any writes in between`;
+    const detail = recordsOf(contents, 'chain').some(isFinal)
+      ? ''
+      : `up to ${laterS} s later, with any writes in between`;
     return isListed ? [{ kind: 'deletion', id, keyspaces: [keyspace], action: 'drop', detail, beforeMs }] : [];
   });
   return [...recordsOf(contents, 'deletion'), ...drops].sort((one, other) => one.beforeMs - other.beforeMs);

@@ -37,7 +37,11 @@ export function deletionInDelta(encoded: Uint8Array): Pick<FoundDeletion, 'actio
   for (const { author, keys } of outlinesOf(payload)) {
     const deletion = keys.length > 0 ? deletionOf(author) : null;
     if (deletion === null) continue;
-    return { action: deletion.detail === undefined ? 'flush' : 'range', detail: deletion.detail ?? '', startMs: deletion.startMs };
+    return {
+      action: deletion.detail === undefined ? 'flush' : 'range',
+      detail: deletion.detail ?? '',
+      startMs: deletion.startMs,
+    };
   }
   return null;
 }
@@ -63,7 +67,12 @@ export interface FoundDeletion extends Pick<Deletion, 'action' | 'beforeMs' | 'd
 export class DeletionList {
   readonly #writer: ArchiveWriter;
   /** The latest commands, each with its timestamp in the partitions that have shown it, and the time of their last earlier batch. */
-  readonly #recent: { record: Deletion; writtenMs: number; readonly starts: Set<number>; readonly stamps: Map<string, number> }[] = [];
+  readonly #recent: {
+    record: Deletion;
+    writtenMs: number;
+    readonly starts: Set<number>;
+    readonly stamps: Map<string, number>;
+  }[] = [];
 
   constructor(writer: ArchiveWriter) {
     this.#writer = writer;

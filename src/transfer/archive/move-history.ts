@@ -1,19 +1,23 @@
 import { Buffer } from 'node:buffer';
-import { stringOf, valueOf } from '../../commands/arguments.js';
-import { PRIVATE_CHECK } from '../../commands/private-calls.js';
-import { decodeBatch } from '../../kv/batch-reader.js';
+import { assertDefined } from '../../base/assert.js';
+import { TAG_BYTES_MAX } from '../../base/hash-slot.js';
+import { valueOf } from '../../commands/arguments.js';
 import { lagMsOf, lagOf, timeOf } from '../../kv/batch-time.js';
 import type { CollectionChunk } from '../../kv/collections/chunk.js';
 import type { ElementReader } from '../../kv/collections/elements.js';
 import { collectionOf } from '../../kv/collections/open-collection.js';
 import { parseRecord, type KeyMove, type State } from '../../kv/move-record.js';
 import { PRIVATE, privateItem, privateItems, rangeOfKind } from '../../kv/private-records.js';
-import type { Item } from '../../kv/types.js';
+import type { Item, KvReader } from '../../kv/types.js';
 import type { CopiedKey } from '../../replica/group-admin.js';
 import { copiedKey } from '../../replica/groups/common/state-copy.js';
 
 /** The moves that a partition remembers, and the memory for the values of those that it has finished. */
 const KEPT = { moves: 10_000, valueBytes: 4 * 1024 * 1024, elementBytes: 64 } as const;
+
+/** A record is named by the id of its move, and a hash tag (`stagingKey`). */
+const RECORD_NAME = /^move:[0-9a-z]+\{[^}]*\}/;
+const NAME_BYTES_MAX = 20 + TAG_BYTES_MAX;
 
 /** One side of a MOVE (api/resp/across/move.ts), as far as its partition is replayed. */
 export interface SeenMove {
@@ -22,7 +26,7 @@ export interface SeenMove {
   state: State;
   /** The time at which the record was first seen in that state; -Infinity if the snapshot has it so. */
   timeMs: number;
-  /** Null while the record exists. `given` means that the private value has become the key. */
+  /** Null while the record exists. `given` means that the private value has become the key, and the batch has left it so. */
   end: 'given' | 'discarded' | null;
 }
 
@@ -32,39 +36,48 @@ export class MoveHistory {
   readonly seen = new Map<string, SeenMove>();
   /** Every move that had a record here after this time is in `seen`. */
   sinceMs: number;
-  readonly #elements: () => ElementReader;
+  readonly #reader: () => KvReader;
   /** The originals that the source has discarded lately, oldest first. */
   readonly #values = new Map<string, { readonly value: CopiedKey; readonly bytes: number }>();
   #valueBytes = 0;
 
-  constructor(elements: () => ElementReader, sinceMs: number) {
-    this.#elements = elements;
+  constructor(reader: () => KvReader, sinceMs: number) {
+    this.#reader = reader;
     this.sinceMs = sinceMs;
-    for (const [name] of privateItems(elements(), rangeOfKind(PRIVATE.move))) this.#note(name, -Infinity, false);
+    for (const [name] of privateItems(this.#elements(), rangeOfKind(PRIVATE.move))) this.#note(name, -Infinity, null);
+  }
+
+  #elements(): ElementReader {
+    return assertDefined(this.#reader().elementsOf?.(''), 'the state is local');
   }
 
   /** Precedes an uncompressed batch. Returns the function that must follow it, or null if the batch has no step of a move. */
   before(batch: Uint8Array): (() => void) | null {
-    if (!Buffer.from(batch.buffer, batch.byteOffset, batch.length).includes(PRIVATE_CHECK, 0, 'latin1')) return null;
-    const decoded = decodeBatch(batch);
-    const steps = (decoded.ok ? decoded.commands : []).flatMap(({ calls }) => {
-      const [check, ...rest] = calls?.list ?? [];
-      const name = check?.name === PRIVATE_CHECK ? stringOf(check.args[0]) : '';
-      return name.startsWith(PRIVATE.move) ? { name, gives: rest.some((call) => call.name === 'private.give') } : [];
-    });
-    for (const { name } of steps) if (this.seen.get(name)?.state === 'taken') this.#keepValue(name);
+    const bytes = Buffer.from(batch.buffer, batch.byteOffset, batch.length);
+    let at = bytes.indexOf(PRIVATE.move, 0, 'latin1');
+    if (at < 0) return null;
+    // A leader logs a step as its calls or as its changes. Both spell the record's name, and a false match names no record.
+    const values = new Map<string, Buffer | null>();
+    for (; at >= 0; at = bytes.indexOf(PRIVATE.move, at + 1, 'latin1')) {
+      const [name = ''] = RECORD_NAME.exec(bytes.toString('latin1', at, at + NAME_BYTES_MAX)) ?? [];
+      if (name === '' || values.has(name)) continue;
+      const [state, item] = [this.seen.get(name)?.state, this.#valueItem(name)];
+      if (state === 'taken') this.#keepValue(name);
+      values.set(name, item && Buffer.from(valueOf(item)));
+    }
     const timeMs = timeOf(batch) + lagMsOf(lagOf(batch));
-    return () => {
-      for (const { name } of steps) this.#note(name, timeMs, steps.some((step) => step.name === name && step.gives));
-    };
+    return () => values.forEach((value, name) => this.#note(name, timeMs, value));
   }
 
-  #note(name: string, timeMs: number, gives: boolean): void {
-    const item = privateItem(this.#elements(), name);
-    const [known, parsed] = [this.seen.get(name), item && parseRecord(Buffer.from(valueOf(item)).toString())];
-    if (parsed === null) {
-      if (known?.end === null) Object.assign(known, gives ? { end: 'given', timeMs } : { end: 'discarded' });
-    } else if (known?.state !== parsed.state) this.seen.set(name, { ...parsed, timeMs, end: null });
+  /** `value` is the private value before the step. */
+  #note(name: string, timeMs: number, value: Buffer | null): void {
+    const [known, record] = [this.seen.get(name), privateItem(this.#elements(), name)];
+    const parsed = record && parseRecord(Buffer.from(valueOf(record)).toString());
+    if (parsed === null && known?.end === null) {
+      const item = known.state === 'taken' ? undefined : this.#reader().get(known.move.key);
+      const isGiven = item !== undefined && value?.equals(valueOf(item)) === true;
+      Object.assign(known, isGiven ? { end: 'given', timeMs } : { end: 'discarded' });
+    } else if (parsed !== null && known?.state !== parsed.state) this.seen.set(name, { ...parsed, timeMs, end: null });
     for (const [oldest, { end }] of this.seen) {
       if (this.seen.size <= KEPT.moves) break;
       if (end === null && privateItem(this.#elements(), oldest) !== null) continue;

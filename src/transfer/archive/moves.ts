@@ -63,13 +63,13 @@ export function settleMoves(partitions: readonly ReplayedPartition[]): SettledMo
       const other = partitionIn(isSource ? move.to : move.from, move.key)?.moves ?? null;
       if (!isSource) {
         if (end === 'given' && other !== null && isBehind(other, name, seen)) lagOf(move.from, move).departures++;
-      } else if (moves !== null && state !== 'open' && end !== 'given') {
+      } else if (moves !== null && state !== 'open') {
         const transit = { name, seen, value: () => moves.valueOf(name) ?? other?.valueOf(name) ?? null };
         const isHeld = moves.isRunning(name);
         // A flush has deleted a record that is gone without an end, and the value with it.
         if (state === 'taken' && other !== null && isBehind(other, name, seen) && (isHeld || end !== null))
           lagOf(move.to, move).arrivals.push(transit);
-        else if (isHeld && (state === 'refused' || other === null || other.seen.get(name)?.end === 'discarded' || other.seen.get(name)?.state === 'refused'))
+        else if (isHeld && (state === 'refused' || other === null || other.seen.get(name)?.state === 'refused'))
           transits.push(transit);
       }
     }

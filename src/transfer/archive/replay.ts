@@ -198,7 +198,9 @@ async function* framesAt(
         const revision = Math.max(copy.revision, isForRestore ? newestRevision(contents, chain) : 0);
         const facts = { revision, replica: 'archive', taken_at_ms: Math.min(atMs, chain.toMs), keys: copy.keys };
         const head = { ...partition.place, ...facts, ...(copy.isImporting === true && { importing: true as const }) };
-        const moved = [...(settled.get(choice.keyspace) ?? [])].filter(([key]) => holds(partition, choice.keyspace, key));
+        const moved = [...(settled.get(choice.keyspace) ?? [])].filter(([key]) =>
+          holds(partition, choice.keyspace, key),
+        );
         yield* framesOf(head, selected(copy, new Map(moved), facts.taken_at_ms, options), true);
       } finally {
         copy.close();

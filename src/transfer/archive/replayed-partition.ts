@@ -8,7 +8,6 @@ import { ReadTransaction } from '../../commands/read.js';
 import { AuthorReader } from '../../kv/batch-authors.js';
 import type { BatchReader } from '../../kv/batch-reader.js';
 import type { Collection } from '../../kv/collections/collection.js';
-import type { ElementReader } from '../../kv/collections/elements.js';
 import { uncompressBatch } from '../../kv/compressed-batch.js';
 import type { Change, ChangeHistory } from '../../kv/history.js';
 import type { KeyString, KvReader } from '../../kv/types.js';
@@ -98,8 +97,7 @@ export class OrderedReplay implements ReplayedPartition {
     this.#store = store;
     this.#mark = mark;
     this.#kv = atKnownLevel(this.#group, () => KvStateMachine.open(store, mark.meta));
-    const elements = (): ElementReader => assertDefined(this.reader.elementsOf?.(''), 'the state is local');
-    this.moves = new MoveHistory(elements, chain.snapshotIndex === 0 ? -Infinity : chain.fromMs);
+    this.moves = new MoveHistory(() => this.reader, chain.snapshotIndex === 0 ? -Infinity : chain.fromMs);
   }
 
   get place(): Chain['place'] {

@@ -5,6 +5,7 @@ import { join } from 'node:path';
 import t from 'tap';
 import type { Overview } from '../../../src/transfer/archive/cluster/overview.js';
 import { run } from '../../cli/program.js';
+import { containing } from '../../fixtures/patterns.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 import { TestCluster } from '../../cluster/test-cluster.js';
 import { unpackArchive } from './archive.js';
@@ -14,6 +15,7 @@ import type { ArchiveFacts } from './record-archive.js';
 t.setTimeout(120_000);
 
 const BEFORE_FLUSH = '2027-01-04T12:41:26.130Z';
+const COPIED = '2027-01-04T12:41:20.583Z';
 const LIKES = [
   '{"keyspace":"likes","key":"fans","type":"set","elements":["ann"],"revision":2}',
   '{"keyspace":"likes","key":"page","value":"1","revision":1}',
@@ -26,18 +28,31 @@ t.test('an archive of format 1 restores what it did when it was written', async 
     (await run(['export', target, ...words])).stdout.trimEnd().split('\n');
   const verified = await run(['archive', 'verify', target, '-o', 'json']);
   t.equal(verified.exit, 0, verified.stderr);
+  const rewind = `kvorum restore ${target} --at ${BEFORE_FLUSH} --rewind --keyspace default`;
   t.strictSame(JSON.parse(verified.stdout), {
     target,
     cluster: 'sample',
     objects: 7,
     bytes: 4116,
-    restorable: [{ from: '2027-01-04T12:41:20.616Z', to: '2027-01-04T12:41:33.197Z' }],
-    gaps: [],
-    deletions: [{ before: BEFORE_FLUSH, action: 'flush', keyspaces: ['default'], detail: '' }],
-    copies: { likes: ['2027-01-04T12:41:20.583Z'] },
+    restorable: [],
+    gaps: [
+      { from: '2027-01-04T12:41:20.268Z', to: '2027-01-04T12:41:20.615Z', keyspaces: ['default', 'likes'] },
+      { from: '2027-01-04T12:41:20.616Z', to: '2027-01-04T12:41:33.197Z', keyspaces: ['likes'] },
+      { from: '2027-01-04T12:41:33.198Z', to: '2027-01-04T12:41:33.626Z', keyspaces: ['default', 'likes'] },
+    ],
+    deletions: [
+      { before: BEFORE_FLUSH, action: 'flush', keyspaces: ['default'], detail: '', only: ['default'], rewind },
+    ],
+    copies: { likes: [COPIED] },
     damage: [],
   });
-  t.strictSame(await linesOf('--at', BEFORE_FLUSH), [
+  t.matchStrict(await run(['export', target, '--at', BEFORE_FLUSH]), {
+    exit: 6,
+    stdout: /^$/,
+    stderr: containing(`likes has an older copy, which --keyspace likes --at ${COPIED} restores`),
+  });
+  t.strictSame(await linesOf('--at', COPIED, '--keyspace', 'likes'), LIKES);
+  t.strictSame(await linesOf('--at', BEFORE_FLUSH, '--keyspace', 'default'), [
     '{"keyspace":"default","key":"hash","type":"hash","elements":[["a","1"],["b","2"]],"revision":2}',
     '{"keyspace":"default","key":"set","type":"set","elements":["b"],"revision":3}',
     '{"keyspace":"default","key":"after","value":"in the log","revision":2,"expires_at_ms":4102444800000}',
@@ -46,7 +61,6 @@ t.test('an archive of format 1 restores what it did when it was written', async 
     '{"keyspace":"default","key":"list","type":"list","elements":["x","y"],"revision":3}',
     '{"keyspace":"default","key":"old:1","value":"gone","revision":6}',
     '{"keyspace":"default","key":"ranks","type":"zset","elements":[["ann",1.5]],"revision":4}',
-    ...LIKES,
   ]);
   t.strictSame(await linesOf(), [
     '{"keyspace":"default","key":"newer","value":"after the flush","revision":5}',
@@ -63,7 +77,7 @@ t.test('a missing snapshot is named, and the other keyspaces stay restorable', a
   t.hasStrict(shown, { damage: [`The object ${name} of ${target} is missing`] });
   t.strictSame((shown as Overview).restorable, []);
   t.hasStrict(await run(['export', target, '--at', BEFORE_FLUSH]), { exit: 9, stdout: '' });
-  t.equal((await run(['export', target, '--at', BEFORE_FLUSH, '--keyspace', 'likes'])).stdout, `${LIKES.join('\n')}\n`);
+  t.equal((await run(['export', target, '--at', COPIED, '--keyspace', 'likes'])).stdout, `${LIKES.join('\n')}\n`);
 });
 
 t.test('the archive of 0.9 exports and restores what that release did', async (t) => {
@@ -73,8 +87,20 @@ t.test('the archive of 0.9 exports and restores what that release did', async (t
   const { exports, replies } = JSON.parse(readFileSync(join(folder, 'facts.json'), 'utf8')) as ArchiveFacts;
   const verified = await run(['archive', 'verify', target]);
   t.equal(verified.exit, 0, verified.stderr);
-  for (const [at, lines] of Object.entries(exports))
-    t.equal((await run(['export', target, '--at', at])).stdout, lines, at);
+  // That release has served a leaderless keyspace from its last copy, which now has to be asked for by its time.
+  const { copies } = JSON.parse((await run(['archive', 'show', target, '-o', 'json'])).stdout) as Overview;
+  const exported = async (at: string, keyspaces: readonly string[]): Promise<string[]> =>
+    (await run(['export', target, '--at', at, '--keyspace', ...keyspaces])).stdout.trimEnd().split('\n');
+  const copied = await Promise.all(Object.entries(copies).map(([name, [at = '']]) => exported(at, [name])));
+  for (const [at, text] of Object.entries(exports)) {
+    const lines = text.trimEnd().split('\n');
+    const names = new Set(lines.map((line) => (JSON.parse(line) as { keyspace: string }).keyspace));
+    const chained = await exported(
+      at,
+      [...names].filter((name) => !(name in copies)),
+    );
+    t.strictSame([...chained, ...copied.flat()].sort(), lines.sort(), at);
+  }
   const cluster = await TestCluster.create(join(folder, 'new'), {
     replicas: 1,
     hosts: 'this thread',

@@ -53,12 +53,14 @@ function words(name: string, description: string): Field<readonly string[] | und
   return converted(text(name, { description }), (value) => value?.split(' '));
 }
 
-const VECTOR = converted(words('vector', 'The last batch of each origin, as origin:seq:boot, with spaces between'), (dots = []) =>
-  dots.map((dot) => {
-    const [, origin, seq, boot] = /^(.+):(\d{1,15}):(\d{1,15})$/.exec(dot) ?? [];
-    if (origin === undefined) throw new KvorumError('bad_request', 'An item of "vector" is not origin:seq:boot');
-    return [origin, Number(seq), Number(boot)] as const;
-  }),
+const VECTOR = converted(
+  words('vector', 'The last batch of each origin, as origin:seq:boot, with spaces between'),
+  (dots = []) =>
+    dots.map((dot) => {
+      const [, origin, seq, boot] = /^(.+):(\d{1,15}):(\d{1,15})$/.exec(dot) ?? [];
+      if (origin === undefined) throw new KvorumError('bad_request', 'An item of "vector" is not origin:seq:boot');
+      return [origin, Number(seq), Number(boot)] as const;
+    }),
 );
 
 function redirect(exchange: Exchange, location: string): void {
@@ -177,7 +179,8 @@ export const ARCHIVE_ROUTES: readonly RouteSpec[] = [
       among: words('among', 'The replicas that may answer, with spaces between'),
     },
     response: FRAMES,
-    handle: (exchange, { among, group, partition, vector }) => sendPage(exchange, partition, cursorAt(group, vector), among),
+    handle: (exchange, { among, group, partition, vector }) =>
+      sendPage(exchange, partition, cursorAt(group, vector), among),
   }),
   route('POST', '/admin/archive/report', {
     ...POLLED,

@@ -245,7 +245,12 @@ function usedByDelete(values: ValuesOf<typeof DELETE_FIELDS>): Used {
 }
 
 /** Deletes keys with one command. */
-function deleteKeys(exchange: Exchange, keyspace: Keyspace, keys: readonly KeyString[], author: Author | undefined): Promise<CommandResult> {
+function deleteKeys(
+  exchange: Exchange,
+  keyspace: Keyspace,
+  keys: readonly KeyString[],
+  author: Author | undefined,
+): Promise<CommandResult> {
   return new Promise((resolve, reject) => {
     const waiter: WriteWaiter = {
       author,

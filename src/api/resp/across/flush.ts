@@ -19,7 +19,12 @@ const PAGE = { end: null, limit: 1000, maxBytes: LIMITS.scanBytes, expiredMax: L
 /** Empties a keyspace, and audits that under the name of the client's command, which began at `startMs`. */
 export async function flush(client: Client, action: string, keyspace: Keyspace, startMs: number): Promise<void> {
   try {
-    auditFlush(client, { action, keyspace: keyspace.name, result: 'ok', written: await empty(client, keyspace, startMs) });
+    auditFlush(client, {
+      action,
+      keyspace: keyspace.name,
+      result: 'ok',
+      written: await empty(client, keyspace, startMs),
+    });
   } catch (error) {
     const { code, spec } = toKvorumError(error);
     if (spec.retry === 'outcome-unknown')

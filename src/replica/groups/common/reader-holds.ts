@@ -35,6 +35,7 @@ export class ReaderHolds {
     this.#expire();
     const [latest, nowMs] = [this.#holds.at(-1), this.#clock.monotonicMs()];
     if (latest === undefined || nowMs - latest.sinceMs >= HOLD.stepMs) this.#holds.push({ sinceMs: nowMs, position });
-    else latest.position = new Map([...latest.position].map(([log, at]) => [log, Math.min(at, position.get(log) ?? 0)]));
+    else
+      latest.position = new Map([...latest.position].map(([log, at]) => [log, Math.min(at, position.get(log) ?? 0)]));
   }
 }

@@ -1,4 +1,11 @@
-import { logIndex, sharedGroupId, type LogIndex, type OriginId, type ReplicaId, type Revision } from '../../../base/brand.js';
+import {
+  logIndex,
+  sharedGroupId,
+  type LogIndex,
+  type OriginId,
+  type ReplicaId,
+  type Revision,
+} from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
 import type { Leaderless } from '../../../engines/leaderless/leaderless.js';
@@ -90,7 +97,9 @@ export class DeltaReader implements GroupLog {
     const isHeld = ({ wallMs }: OriginBatch): boolean => wallMs > completeMs && wallMs <= nowMs;
     const logs = { vector: kv.vector, batchAt: core.batchAt.bind(core) };
     const page = deltasAfter(logs, cursor, { bytes: PAGE_BYTES, isHeld });
-    return page === null ? 'compacted' : { ...page, completeMs, unheard, revision: kv.counter as Revision, groupMs: nowMs };
+    return page === null
+      ? 'compacted'
+      : { ...page, completeMs, unheard, revision: kv.counter as Revision, groupMs: nowMs };
   }
 
   /** Returns the last applied batches, for a member that is about to be deleted; null if its logs are unusable. `members` counts those that end together. */
@@ -139,7 +148,10 @@ export class DeltaReader implements GroupLog {
     let isClosed = false;
     this.#holds.hold(vector);
     return {
-      cursor: cursorAt(this.#group, [...vector].map(([origin, seq]) => [origin, seq, boots.get(origin) ?? 0])),
+      cursor: cursorAt(
+        this.#group,
+        [...vector].map(([origin, seq]) => [origin, seq, boots.get(origin) ?? 0]),
+      ),
       originRevision: prefersOrigin ? (counter as Revision) : null,
       next: () => {
         this.#checkSound();

@@ -104,7 +104,8 @@ export class LeaderlessKeyspace extends GroupKeyspace {
   put(key: ValueRef, value: ValueRef, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
     this.checkSizes(key, value);
     const level = options?.level ?? this.#options.writes;
-    const refusal = this.refusal() ?? this.#rewindRefusal(options) ?? this.admitPut(key, value) ?? this.#shortage(level);
+    const refusal =
+      this.refusal() ?? this.#rewindRefusal(options) ?? this.admitPut(key, value) ?? this.#shortage(level);
     if (refusal !== null) return waiter.onError(token, refusal);
     if (options?.reportsCreation === true || options?.askedAt !== undefined) {
       const damage = this.#damageAt([nameOf(key)]);

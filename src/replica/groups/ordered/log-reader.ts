@@ -136,7 +136,9 @@ export class LogReader {
       const term = (known === 0 ? start : entries[known - 1])?.term;
       const termId = startAt(termStarts, logIndex(asked.index))?.id ?? UNKNOWN_ID;
       if (term === undefined || !isSameTerm(asked, { term, termId })) return 'replaced';
-      return known === entries.length ? end : { entries: entries.slice(known), cursor, isLast: false, revision, groupMs };
+      return known === entries.length
+        ? end
+        : { entries: entries.slice(known), cursor, isLast: false, revision, groupMs };
     };
     return { group: cursor.group, bytes, read };
   }

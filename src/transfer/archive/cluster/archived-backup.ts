@@ -136,7 +136,9 @@ export function choose(
     throw new KvorumError('unknown_keyspace', `${address} has no keyspace ${unknown}; it has: ${known.join(', ')}`);
   const plan = planAt(contents, at ?? Infinity, keyspaces);
   const spans = restorableSpans(contents, keyspaces);
-  const rewound = rewindSpans(contents, keyspaces).find(([from, to]) => from <= (at ?? Infinity) && (at ?? Infinity) <= to);
+  const rewound = rewindSpans(contents, keyspaces).find(
+    ([from, to]) => from <= (at ?? Infinity) && (at ?? Infinity) <= to,
+  );
   if (rewound !== undefined) {
     const detail = `${at === undefined ? 'The newest state' : localText(at)} is inside a rewind, when the keys were a mix of two times`;
     throw new KvorumError('time_not_archived', `${detail}. ${nearestText(contents, keyspaces, at ?? Infinity)}`);

@@ -2,7 +2,14 @@
 import type { IncomingMessage } from 'node:http';
 import { json } from 'node:stream/consumers';
 import { bodiesOf, decodePage } from '../../../api/archive-frames.js';
-import { DOUBTFUL_BREAKS, type ArchiveSource, type Catalog, type Cursor, type PartitionSnapshot, type Verdict } from '../source.js';
+import {
+  DOUBTFUL_BREAKS,
+  type ArchiveSource,
+  type Catalog,
+  type Cursor,
+  type PartitionSnapshot,
+  type Verdict,
+} from '../source.js';
 import type { SavedLibrary } from '../../backup/format/documents.js';
 import { performance } from '../../../base/timers.js';
 import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
@@ -157,7 +164,8 @@ async function snapshotOf(response: IncomingMessage): Promise<PartitionSnapshot>
 }
 
 async function catalogOf(response: IncomingMessage): Promise<Catalog> {
-  const body = (await json(response)) as Pick<Catalog, 'cluster' | 'drops' | 'rewind' | 'settings'> & Record<string, unknown>;
+  const body = (await json(response)) as Pick<Catalog, 'cluster' | 'drops' | 'rewind' | 'settings'> &
+    Record<string, unknown>;
   return {
     cluster: body.cluster,
     historyId: body['history_id'] as string | null,
@@ -176,9 +184,13 @@ function pageRequest(
   { group, index, term, termId, vector }: Cursor,
   among: readonly string[] | undefined,
 ): Pick<Request<unknown>, 'body' | 'path'> {
-  if (vector === undefined) return { path: `/admin/archive/log${query({ partition, group, index, term, term_id: termId })}` };
+  if (vector === undefined)
+    return { path: `/admin/archive/log${query({ partition, group, index, term, term_id: termId })}` };
   const dots = vector.map((dot) => dot.join(':')).join(' ');
-  return { path: '/admin/archive/deltas', body: { partition, group, vector: dots || undefined, among: among?.join(' ') } };
+  return {
+    path: '/admin/archive/deltas',
+    body: { partition, group, vector: dots || undefined, among: among?.join(' ') },
+  };
 }
 
 export function clusterSource(client: KvorumClient): ArchiveSource {

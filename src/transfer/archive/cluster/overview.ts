@@ -47,14 +47,16 @@ function gapsOf(contents: Contents, isCopied: boolean): Overview['gaps'] {
   const isRewound = (name: string, atMs: number): boolean =>
     rewindSpans(contents, [name]).some(([fromMs, toMs]) => fromMs <= atMs && atMs <= toMs);
   return spans.flatMap(([, endMs], at) => {
-    const toMs = (spans[at + 1]?.[0] ?? (catalogMs - endMs > OPEN_GAP_MS ? catalogMs + 1 : 0)) - 1;
+    const toMs = (spans[at + 1]?.[0] ?? (catalogMs - endMs > OPEN_GAP_MS || endMs < beginMs ? catalogMs + 1 : 0)) - 1;
     if (toMs <= endMs) return [];
     // A gap is listed in parts, since each keyspace may enter and leave it at another time.
     const starts = [endMs + 1, ...edges.filter((ms) => ms > endMs + 1 && ms <= toMs)];
     return starts.map((fromMs, part) => ({
       from: utcText(fromMs),
       to: utcText((starts[part + 1] ?? toMs + 1) - 1),
-      keyspaces: [...new Set([...planAt(contents, fromMs).lacking, ...[...names].filter((name) => isRewound(name, fromMs))])],
+      keyspaces: [
+        ...new Set([...planAt(contents, fromMs).lacking, ...[...names].filter((name) => isRewound(name, fromMs))]),
+      ],
     }));
   });
 }
@@ -67,7 +69,8 @@ function shownDeletion(
   const { choices, lacking } = planAt(contents, beforeMs);
   const only = keyspaces.filter((name) => choices.some(({ keyspace }) => keyspace === name));
   // A rewind of the whole keyspace would take back far more than the deletion of a range.
-  const rewind = only.length > 0 && action !== 'range' && { rewind: rewindLine({ target, atMs: beforeMs, keyspaces: only }) };
+  const rewind = only.length > 0 &&
+    action !== 'range' && { rewind: rewindLine({ target, atMs: beforeMs, keyspaces: only }) };
   return { before: utcText(beforeMs), action, keyspaces, detail, ...(lacking.length > 0 && { only }), ...rewind };
 }
 

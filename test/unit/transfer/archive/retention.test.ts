@@ -2,19 +2,27 @@ import t from 'tap';
 import type { ArchiveRecord, Contents, Span } from '../../../../src/transfer/archive/contents.js';
 import { expiryOf } from '../../../../src/transfer/archive/retention.js';
 
-t.test('a window that begins in the gap of one keyspace keeps the copy of another', (t) => {
+t.test('a window that begins in the gap of one keyspace keeps the chain of another', (t) => {
   const lifetime = { kind: 'lifetime', lineage: null, toMs: null } as const;
-  const copyAt = (atMs: number) => ({
-    kind: 'copy',
-    id: `at ${atMs}`,
-    keyspace: 'loose',
-    atMs,
-    blob: { name: `${atMs}` },
+  const chainOf = ([fromMs, toMs]: Span) => ({
+    kind: 'chain',
+    id: `at ${fromMs}`,
+    place: { keyspace: 'loose', partition: 0, partitions: 1 },
+    snapshot: { name: `${fromMs}` },
+    fromMs,
+    toMs,
+    end: toMs < 1000 ? 'renewed' : null,
   });
   const records = [
     { ...lifetime, id: 'loose', keyspace: 'loose', hasLeader: false, fromMs: 0 },
     { ...lifetime, id: 'unseen', keyspace: 'unseen', hasLeader: true, fromMs: 450, toMs: 800 },
-    ...[100, 390, 790].map(copyAt),
+    ...(
+      [
+        [100, 390],
+        [390, 790],
+        [790, 1000],
+      ] as const
+    ).map(chainOf),
   ] as ArchiveRecord[];
   const contents: Contents = {
     summary: { cluster: 'c', historyId: null, reports: 1, fromMs: 100, catalogMs: 1000 },
