@@ -48,10 +48,12 @@ async function rivalOf(
   { segments }: Contents,
   names: Iterable<string>,
 ): Promise<Summary | null> {
-  const { last = 0, writer } = segments.at(-1) ?? {};
+  const { last = 0, writer = '' } = segments.at(-1) ?? {};
   for (const name of names) {
     const origin = originOf(name);
     if (origin === null || origin.sequence < last || origin.writer === writer) continue;
+    // Of two segments with one number, readers take that of the lower writer. If both writers gave way, neither would go on.
+    if (origin.sequence === last && origin.writer > writer) continue;
     // Readers pass over a stray file, and so does this check.
     const rival = await readSegment(target, name).catch((error: Error) =>
       isDamage(error) ? null : Promise.reject(error),
@@ -116,10 +118,12 @@ export interface AuditOptions {
 export async function keepAuditing({ auditMs, target, tenure, writer }: AuditOptions): Promise<void> {
   const { onNotice } = tenure.options;
   const audit = new Audit(target);
+  const { stored: opened } = writer;
   for (; !tenure.hasEnded; await tenure.sleep(writer.sequence < YOUNG.segments ? auditMs / YOUNG.audits : auditMs)) {
     const { stored } = writer;
     const losses = stored && (await tenure.retry('listing the archive', () => audit.losses(stored)));
-    if (losses === null) continue;
+    // The first segment of a tenure comes after all that the target had, so opening it again before that would find the same.
+    if (losses === null || (losses === 'overtaken' && stored === opened)) continue;
     if (losses === 'overtaken') {
       onNotice(
         `${target.address} now holds another archive, as when a mount returns or two were begun at once, and is opened again`,
