@@ -22,7 +22,8 @@ export function systemFor({ featureLevel, system }: Router): SystemControl {
   if (featureLevel === undefined || featureLevel.current >= REWIND_LEVEL) return system;
   const detail = `An undo or a rewind needs feature level ${REWIND_LEVEL}, and the cluster is at ${featureLevel.current}`;
   // A cluster that has just started is about to reach its level.
-  if (featureLevel.waitsFor.length === 0 && featureLevel.supported >= REWIND_LEVEL) throw new KvorumError('busy', detail);
+  if (featureLevel.waitsFor.length === 0 && featureLevel.supported >= REWIND_LEVEL)
+    throw new KvorumError('busy', detail);
   throw new KvorumError('unsupported_operation', `${detail}. Down or older: ${featureLevel.waitsFor.join(', ')}`);
 }
 
@@ -51,7 +52,8 @@ export function rewindAfter(last: Rewind | null, step: RewindStep, nowMs: number
     return { ...none, ...last, id: newId, endedMs: last?.endedMs ?? nowMs };
   }
   if (last?.id !== step.id) throw superseded;
-  if (step.step === 'open') return running === null ? last : { ...last, endedMs: Math.max(nowMs, last.abandonedMs ?? 0) };
+  if (step.step === 'open')
+    return running === null ? last : { ...last, endedMs: Math.max(nowMs, last.abandonedMs ?? 0) };
   if (running === null) throw superseded;
   return last.abandonedMs === null ? { ...last, abandonedMs: step.abandonedMs } : last;
 }
@@ -78,8 +80,12 @@ export async function stepRewind(router: Router, step: RewindStep): ReturnType<R
   const { last, revision } = await readOf(system.group, 'linearizable', {}, readRewind);
   const rewind = rewindAfter(last, step, Math.ceil(router.nowMs()));
   // A member that opened without the last writes would show half of the rewind.
-  if (step.step === 'open' && step.id !== 0 && last?.abandonedMs !== null && rewind !== last) await settle(router, rewind);
-  if (rewind !== last && (await submitted(system.group, { operations: [rewindPut(rewind, revision)] })).operations[0]?.status === 'unmet')
+  if (step.step === 'open' && step.id !== 0 && last?.abandonedMs !== null && rewind !== last)
+    await settle(router, rewind);
+  if (
+    rewind !== last &&
+    (await submitted(system.group, { operations: [rewindPut(rewind, revision)] })).operations[0]?.status === 'unmet'
+  )
     throw new KvorumError('busy', 'Several commands change the rewind at once');
   // The first round closes every member. Only the second one can fetch their last writes.
   if (step.step === 'close') await settle(router, rewind).then(() => settle(router, rewind));

@@ -63,7 +63,9 @@ export class RevertWrites {
     const { can, name, partitions } = this.#keyspace;
     const { rewindId } = this.#mode;
     const isMove = (record: string): boolean => record.startsWith(PRIVATE.move) || record.startsWith(PRIVATE.value);
-    if (units.some((unit) => keyOf(unit) === '' || !unit.moves.every(isMove) || (rewindId === 0 && unit.moves.length > 0)))
+    if (
+      units.some((unit) => keyOf(unit) === '' || !unit.moves.every(isMove) || (rewindId === 0 && unit.moves.length > 0))
+    )
       throw new KvorumError('bad_request', 'A unit is empty, or names a record that it may not delete');
     if (rewindId === 0 && !can.order)
       throw new KvorumError('unsupported_by_engine', `Keyspace ${name} has no leader, and so no conditional write`);
@@ -92,7 +94,12 @@ export class RevertWrites {
 
   #callOf({ chunk, key, values: [value] }: BackupItem): CallRequest {
     if (chunk === undefined)
-      return requestOf(['revert.put', key, valueOf(value as NonNullable<typeof value>), String(value?.expiresAtMs ?? 0)]);
+      return requestOf([
+        'revert.put',
+        key,
+        valueOf(value as NonNullable<typeof value>),
+        String(value?.expiresAtMs ?? 0),
+      ]);
     const id = loadIdOf(this.#mode.load, key);
     const staging = isWhole(chunk) ? key : stagingKey(key, id, this.#router.configOf(this.#keyspace.name)?.hashSeed);
     return { ...loadCall({ key, staging, id, replaces: true }, chunk), name: 'revert.load' };
@@ -140,7 +147,11 @@ export class RevertWrites {
       if (chunk === undefined) continue;
       const refusal = collectionsRefusal(keyspace, [chunk]);
       if (refusal !== null) throw refusal;
-      const load = new CollectionLoad(this.#router, keyspace, { key, id: loadIdOf(this.#mode.load, key), replaces: true });
+      const load = new CollectionLoad(this.#router, keyspace, {
+        key,
+        id: loadIdOf(this.#mode.load, key),
+        replaces: true,
+      });
       const outcome = loadOutcomeOf(await write(load.commandOf(chunk), false), 'a collection');
       if (outcome === 'expired') await write({ operations: [{ op: 'delete', key }] }, true);
       if (!(outcome instanceof KvorumError)) continue;

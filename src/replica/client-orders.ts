@@ -224,8 +224,9 @@ export class ClientOrders {
     const { scheduler, settleRewind, timeoutMs } = this.#options;
     if (order.kind === 'rewind')
       return await Promise.resolve(settleRewind?.()).then(
-() => [],
-(error: unknown) => toKvorumError(error).message);
+        () => [],
+        (error: unknown) => toKvorumError(error).message,
+      );
     const results = this.runHere(order);
     if (order.kind !== 'pause') return results;
     // Once the pause has ended, new writes could keep this waiting.

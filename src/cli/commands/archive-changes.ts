@@ -66,7 +66,8 @@ async function run(address: string, flags: ChangesFlags, isJson: boolean): Promi
     }
     if (summary !== null) printSummary(summary.rows, json);
     json?.end({ from: utcText(fromMs), to: utcText(toMs), gaps });
-    if (fromMs > selection.sinceMs && flags.since !== undefined) progress.line(`the archive begins at ${utcText(fromMs)}`);
+    if (fromMs > selection.sinceMs && flags.since !== undefined)
+      progress.line(`the archive begins at ${utcText(fromMs)}`);
     if (toMs < (selection.untilMs ?? Infinity)) progress.line(`the archive is complete up to ${utcText(toMs)}`);
     if (gaps.length > 0) throw new KvorumError('time_not_archived', `The list lacks ${gaps.join(', and ')}`);
   });
@@ -76,13 +77,24 @@ function printSummary(rows: readonly SummaryRow[], json: JsonListPrinter | null)
   const minuteOf = ({ minuteMs }: SummaryRow): string => `${utcText(minuteMs).slice(0, 'YYYY-MM-DDThh:mm'.length)}Z`;
   if (json !== null)
     return json.add(
-      rows.map((row) => ({ minute: minuteOf(row), author: partsOf(row.author), first: utcText(row.firstMs), last: utcText(row.lastMs), ...row.counts })),
+      rows.map((row) => ({
+        minute: minuteOf(row),
+        author: partsOf(row.author),
+        first: utcText(row.firstMs),
+        last: utcText(row.lastMs),
+        ...row.counts,
+      })),
     );
   printTable(
     ['minute', 'author', 'created', 'updated', 'deleted', 'flushes', 'first change'],
     rows.map((row) => {
       const { created, deleted, flushes, updated } = row.counts;
-      return [minuteOf(row), authorText(row.author), ...[created, updated, deleted, flushes].map(String), utcText(row.firstMs)];
+      return [
+        minuteOf(row),
+        authorText(row.author),
+        ...[created, updated, deleted, flushes].map(String),
+        utcText(row.firstMs),
+      ];
     }),
   );
 }

@@ -189,7 +189,10 @@ function splitCommand(): Command {
 function reopenCommand(): Command {
   return clientCommand('reopen', 'Give up an unfinished restore --rewind, and serve its keyspaces as they are')
     .addOption(yesOption())
-    .addHelpText('after', '\nRepeat the rewind instead, unless its archive is lost.\n\nExamples:\n  $ kvorum keyspace reopen')
+    .addHelpText(
+      'after',
+      '\nRepeat the rewind instead, unless its archive is lost.\n\nExamples:\n  $ kvorum keyspace reopen',
+    )
     .action(async (_flags: unknown, command: Command) => {
       const cluster = (await import('../../transfer/revert/cluster/http-target.js')).httpTarget(clientOf(command));
       const { rewind } = await cluster.catalog();
@@ -198,7 +201,10 @@ function reopenCommand(): Command {
         await confirm(command, `The keys of ${keyspaces.join(', ')} stay a mix of two times.`);
       await cluster.rewind({ step: 'open', id: 0 });
       if (wantsJson(command)) printJson({ reopened: keyspaces });
-      else process.stdout.write(keyspaces.length > 0 ? `reopened ${keyspaces.join(', ')}\n` : 'no rewind was unfinished\n');
+      else
+        process.stdout.write(
+          keyspaces.length > 0 ? `reopened ${keyspaces.join(', ')}\n` : 'no rewind was unfinished\n',
+        );
     });
 }
 

@@ -21,10 +21,17 @@ interface RewindFlags {
   readonly dryRun?: boolean;
 }
 
-export async function runRewind([address = '', ...more]: readonly string[], flags: RewindFlags, command: Command): Promise<void> {
+export async function runRewind(
+  [address = '', ...more]: readonly string[],
+  flags: RewindFlags,
+  command: Command,
+): Promise<void> {
   const { at: atMs, dryRun: isDryRun = false, keyspace: keyspaces = [], prefix = '' } = flags;
   if (atMs === undefined || more.length > 0 || !isArchive(address))
-    throw new KvorumError('usage', '--rewind needs one archive, and --at. kvorum archive show lists the time before each flush');
+    throw new KvorumError(
+      'usage',
+      '--rewind needs one archive, and --at. kvorum archive show lists the time before each flush',
+    );
   const progress = new ProgressLine();
   const printer = new KeyActionPrinter(wantsJson(command), progress);
   command.setOptionValue('keyspace', undefined); // The client would take the list for its own keyspace.
@@ -38,7 +45,8 @@ export async function runRewind([address = '', ...more]: readonly string[], flag
       compared += keys;
       progress.show(() => `compared ${compared} keys`);
     },
-    onClosing: (names: readonly string[]) => progress.line(`closing ${names.join(', ')}. If this command fails now, repeat it: they may stay closed`),
+    onClosing: (names: readonly string[]) =>
+      progress.line(`closing ${names.join(', ')}. If this command fails now, repeat it: they may stay closed`),
   };
   const { target, ...rewound } = await withOpenArchive(address, progress, async (open) => ({
     ...(await rewindCluster(client, open, { atMs, keyspaces, prefix }, options)),

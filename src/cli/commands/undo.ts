@@ -41,10 +41,17 @@ async function run(address: string, flags: UndoFlags, command: Command): Promise
   const options = { cluster: httpTarget(client), isDryRun, random: randomId, onKey: printer.onKey, warn: printer.warn };
   const undone = await withOpenArchive(address, progress, (open) => undo(selection, { ...open, ...options }));
   const { untilMs, ...counts } = undone;
-  printer.end({ dry_run: isDryRun, since: utcText(selection.sinceMs), until: utcText(untilMs), ...counts }, resultText(undone, isDryRun));
+  printer.end(
+    { dry_run: isDryRun, since: utcText(selection.sinceMs), until: utcText(untilMs), ...counts },
+    resultText(undone, isDryRun),
+  );
   if (undone.writes === 0)
-    throw new KvorumError('usage', 'No write matches. kvorum archive changes --summary lists the authors and their times');
-  if (undone.kept > 0) throw new KvorumError('undo_conflict', `${undone.kept} keys ${isDryRun ? 'would be' : 'were'} kept`);
+    throw new KvorumError(
+      'usage',
+      'No write matches. kvorum archive changes --summary lists the authors and their times',
+    );
+  if (undone.kept > 0)
+    throw new KvorumError('undo_conflict', `${undone.kept} keys ${isDryRun ? 'would be' : 'were'} kept`);
 }
 
 function resultText({ deleted, kept, restored, unchanged, writes }: Undone, isDryRun: boolean): string {

@@ -62,10 +62,14 @@ export class KeyActionPrinter {
     const { author = null, reason, timeMs } = done.action === 'keep' ? done : { reason: undefined, timeMs: undefined };
     const time = timeMs === undefined ? undefined : utcText(timeMs);
     this.#progress.end();
-    this.#json?.add([{ action, keyspace, ...keyJson(key), reason, time, ...(author !== null && { author: partsOf(author) }) }]);
+    this.#json?.add([
+      { action, keyspace, ...keyJson(key), reason, time, ...(author !== null && { author: partsOf(author) }) },
+    ]);
     if (this.#json === null) {
       const write = `${time === undefined ? '' : `, at ${time}`}${author === null ? '' : ` by ${authorText(author)}`}`;
-      process.stdout.write(`${action.padEnd(7)}  ${keyspace}  ${keyText(key)}${reason === undefined ? '' : `  (${REASONS[reason]}${write})`}\n`);
+      process.stdout.write(
+        `${action.padEnd(7)}  ${keyspace}  ${keyText(key)}${reason === undefined ? '' : `  (${REASONS[reason]}${write})`}\n`,
+      );
     }
     return drained();
   };

@@ -58,7 +58,10 @@ export class ArchiveTail {
     this.#last = [name, segment];
     this.#contents = {
       summary: segment.summary,
-      records: new Map([...(segment.segments === undefined ? records : []), ...segment.records.map((each) => [each.id, each] as const)]),
+      records: new Map([
+        ...(segment.segments === undefined ? records : []),
+        ...segment.records.map((each) => [each.id, each] as const),
+      ]),
       segments: withSegment(segment.segments ?? segments, writer, last + 1),
     };
     return true;
@@ -94,7 +97,9 @@ export class ArchiveTail {
 
   #behind(reachedMs: number, isRunning: boolean): KvorumError {
     const reach = reachedMs === 0 ? 'has no complete state yet' : `has the writes only up to ${utcText(reachedMs)}`;
-    const cause = isRunning ? 'makes no progress: kvorum doctor names its error' : 'no archiver runs: start kvorum archive run';
+    const cause = isRunning
+      ? 'makes no progress: kvorum doctor names its error'
+      : 'no archiver runs: start kvorum archive run';
     return new KvorumError('archive_behind', `${this.target.address} ${reach}, and ${cause}`);
   }
 }

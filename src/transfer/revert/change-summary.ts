@@ -2,7 +2,14 @@
 import { authorOf, hostOfAuthor, partsOf, type Author } from '../../base/author.js';
 import type { ListedChange } from './changes.js';
 
-const COLUMNS = { create: 'created', update: 'updated', delete: 'deleted', expire: 'deleted', evict: 'deleted', flush: 'flushes' } as const;
+const COLUMNS = {
+  create: 'created',
+  update: 'updated',
+  delete: 'deleted',
+  expire: 'deleted',
+  evict: 'deleted',
+  flush: 'flushes',
+} as const;
 const MINUTE_MS = 60_000;
 
 export interface SummaryRow {
@@ -26,7 +33,8 @@ export class ChangeSummary {
     let row: SummaryRow | undefined;
     for (const [at, { author, kind, timeMs }] of changes.entries()) {
       const minuteMs = timeMs - (timeMs % MINUTE_MS);
-      if (row?.minuteMs !== minuteMs || author !== changes[at - 1]?.author) row = this.#rowOf(minuteMs, withoutPort(author));
+      if (row?.minuteMs !== minuteMs || author !== changes[at - 1]?.author)
+        row = this.#rowOf(minuteMs, withoutPort(author));
       row.firstMs = Math.min(row.firstMs, timeMs);
       row.lastMs = Math.max(row.lastMs, timeMs);
       row.counts[COLUMNS[kind]]++;

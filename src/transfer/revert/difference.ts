@@ -84,7 +84,10 @@ export class Difference {
     const { map, moved, onCompared, past, prefix } = this.#options;
     const present = this.#options.present();
     if (present.length > 0 && present.every((partition) => this.#compared.has(partition))) return;
-    const walk = async (partitions: readonly ReplayedPartition[], differs: (value: CopiedKey) => boolean): Promise<void> => {
+    const walk = async (
+      partitions: readonly ReplayedPartition[],
+      differs: (value: CopiedKey) => boolean,
+    ): Promise<void> => {
       for (const partition of partitions) {
         for await (const page of pagesOf(partition, prefix)) {
           for (const value of page) if (differs(value)) this.#note(value.key);
@@ -114,8 +117,12 @@ export class Difference {
   moves(): readonly string[] {
     const records = this.#options.present().flatMap(({ reader }) => reader?.unsettledRecords?.(Infinity) ?? []);
     return records.flatMap(([name, item]) => {
-      const key = name.startsWith(PRIVATE.move) ? parseRecord(Buffer.from(valueOf(item)).toString())?.move.key : undefined;
-      return key?.startsWith(this.#options.prefix) === true ? [name, PRIVATE.value + name.slice(PRIVATE.move.length)] : [];
+      const key = name.startsWith(PRIVATE.move)
+        ? parseRecord(Buffer.from(valueOf(item)).toString())?.move.key
+        : undefined;
+      return key?.startsWith(this.#options.prefix) === true
+        ? [name, PRIVATE.value + name.slice(PRIVATE.move.length)]
+        : [];
     });
   }
 }

@@ -69,7 +69,6 @@ export class LogFollower {
 
   constructor(options: FollowerOptions) {
     this.#options = options;
-    
   }
 
   /** The present partitions of a keyspace. After a drop, those of its last state. */
@@ -81,7 +80,10 @@ export class LogFollower {
   #record(id: string): Chain {
     const record = this.#options.tail.contents.records.get(id);
     if (record?.kind === 'chain') return record;
-    throw new KvorumError('time_not_archived', `The retention of ${this.#options.tail.target.address} has just deleted that time`);
+    throw new KvorumError(
+      'time_not_archived',
+      `The retention of ${this.#options.tail.target.address} has just deleted that time`,
+    );
   }
 
   /** The chains that the span needs, oldest first. */
@@ -93,7 +95,9 @@ export class LogFollower {
     const isOutdated = (chain: Chain, at: number): boolean =>
       (chain.end !== null && Math.max(chain.toMs, chain.lastMs) < fromMs) ||
       usable.slice(at + 1).some((later) => later.fromMs <= fromMs && overlap(chain, later));
-    return usable.filter((chain, at) => this.#tracks.has(chain.id) || this.#ended.has(chain.id) || !isOutdated(chain, at));
+    return usable.filter(
+      (chain, at) => this.#tracks.has(chain.id) || this.#ended.has(chain.id) || !isOutdated(chain, at),
+    );
   }
 
   #isBehind({ partition }: OpenTrack): boolean {
@@ -151,7 +155,9 @@ export class LogFollower {
         if ((uncheckedBytes += batch.payload.length) < CHECKED_BYTES) continue;
         onProgress?.(uncheckedBytes);
         uncheckedBytes = 0;
-        await flushIfFull([...this.#tracks.values()].flatMap(({ partition, twin }) => (twin ? [partition, twin] : partition)));
+        await flushIfFull(
+          [...this.#tracks.values()].flatMap(({ partition, twin }) => (twin ? [partition, twin] : partition)),
+        );
       }
       for (const track of tracks) track.sequence = sequence + 1;
     }
@@ -174,13 +180,17 @@ export class LogFollower {
     // An idle partition would otherwise make the replay read on to its next write.
     for (const record of records) {
       const track = byChain.get(record.id);
-      if (track !== undefined && record.kind === 'chain' && record.toMs > this.#options.toMs) track.partition.isDone = true;
+      if (track !== undefined && record.kind === 'chain' && record.toMs > this.#options.toMs)
+        track.partition.isDone = true;
     }
     return batches.sort((one, other) => one.timeMs - other.timeMs);
   }
 
   #incomplete({ partition: { chain } }: OpenTrack): KvorumError {
     const { address } = this.#options.tail.target;
-    return new KvorumError('archive_damaged', `${address} lacks entries of ${chain.place.keyspace}/${chain.place.partition}`);
+    return new KvorumError(
+      'archive_damaged',
+      `${address} lacks entries of ${chain.place.keyspace}/${chain.place.partition}`,
+    );
   }
 }

@@ -15,7 +15,9 @@ export function rewindLine({ atMs, keyspaces, prefix = '', target }: Chosen): st
 
 /** Whether a rewind of `next` leaves nothing of the `unfinished` one half done. */
 export function finishes(next: Pick<Rewind, 'keyspaces' | 'prefix'>, unfinished: Rewind): boolean {
-  return unfinished.prefix.startsWith(next.prefix) && unfinished.keyspaces.every((name) => next.keyspaces.includes(name));
+  return (
+    unfinished.prefix.startsWith(next.prefix) && unfinished.keyspaces.every((name) => next.keyspaces.includes(name))
+  );
 }
 
 export function unfinishedText(rewind: Rewind): string {

@@ -60,7 +60,8 @@ export async function rewind(request: RewindRequest, options: RewindOptions): Pr
   const catalog = await cluster.catalog();
   checkCluster(tail.target.address, tail.contents.summary, catalog);
   const existing = Object.keys(catalog.settings.keyspaces);
-  const named = request.keyspaces.length > 0 ? request.keyspaces : [...choices.map(({ keyspace }) => keyspace), ...existing];
+  const named =
+    request.keyspaces.length > 0 ? request.keyspaces : [...choices.map(({ keyspace }) => keyspace), ...existing];
   const keyspaces = [...new Set(named)].sort();
   const unfinished = catalog.rewind?.endedMs === null ? catalog.rewind : null;
   if (unfinished !== null && unfinished.abandonedMs !== null && !finishes({ keyspaces, prefix }, unfinished))
@@ -69,7 +70,12 @@ export async function rewind(request: RewindRequest, options: RewindOptions): Pr
   const dropped = keyspaces.filter((name) => !existing.includes(name));
   const followed = keyspaces.filter((name) => !isDryRun || !dropped.includes(name));
   await tail.reach(catalog.completeMs, keyspaces, cluster, options);
-  const past = await replayChains(chains, atMs, { ...options, target: tail.target, contents: tail.contents, newStore: () => scratch.newStore() });
+  const past = await replayChains(chains, atMs, {
+    ...options,
+    target: tail.target,
+    contents: tail.contents,
+    newStore: () => scratch.newStore(),
+  });
   if (dropped.length > 0 && !isDryRun) await options.create(dropped);
   const { completeMs: fromMs } = await cluster.catalog();
   await tail.reach(fromMs, keyspaces, cluster, options);
@@ -95,12 +101,18 @@ export async function rewind(request: RewindRequest, options: RewindOptions): Pr
 function chainsOf(choice: Choice, { settings }: Catalog): readonly Chain[] {
   const { keyspace } = choice;
   const others = 'Choose other keyspaces with --keyspace, and restore this one without --rewind';
-  if ('copy' in choice) throw new KvorumError('time_not_archived', `The archive has only a copy of ${keyspace} for that time. ${others}`);
+  if ('copy' in choice)
+    throw new KvorumError('time_not_archived', `The archive has only a copy of ${keyspace} for that time. ${others}`);
   const { conflicts, engine } = keyspaceIn(settings.keyspaces, keyspace)?.options ?? {};
   const { place } = choice.chains[0] as Chain;
-  const holdsAll = hasLeader({ engine: engine as string }) ? place.conflicts !== 'siblings' : !hasLeader(place) && [conflicts, 'lww'].includes(place.conflicts);
+  const holdsAll = hasLeader({ engine: engine as string })
+    ? place.conflicts !== 'siblings'
+    : !hasLeader(place) && [conflicts, 'lww'].includes(place.conflicts);
   if (engine === undefined || holdsAll) return choice.chains;
-  throw new KvorumError('unsupported_by_engine', `${keyspace} has another engine or other conflicts now, which may not hold its keys of that time. ${others}`);
+  throw new KvorumError(
+    'unsupported_by_engine',
+    `${keyspace} has another engine or other conflicts now, which may not hold its keys of that time. ${others}`,
+  );
 }
 
 interface RunOptions extends RewindOptions, Pick<RewindRequest, 'atMs' | 'prefix'> {
@@ -127,7 +139,11 @@ class RewindRun {
   async #catchUp(atMs: number): Promise<void> {
     const { cluster, differences, follower, map, tail } = this.#options;
     await tail.reach(atMs, this.#keyspaces, cluster, this.#options);
-    for await (const { payload, timeMs, track: { partition } } of follower.batches()) {
+    for await (const {
+      payload,
+      timeMs,
+      track: { partition },
+    } of follower.batches()) {
       differences[this.#keyspaces.indexOf(partition.chain.place.keyspace)]?.apply(partition, payload);
       this.#lastMs = Math.max(this.#lastMs, timeMs);
       if (map.isFull) await map.flush();
@@ -140,7 +156,11 @@ class RewindRun {
   }
 
   /** Lets `onKey` do its part for each key that differs. */
-  async #visit(difference: Difference, nowMs: number, onKey: (differing: Differing) => Promise<void> | undefined): Promise<RewoundKeyspace> {
+  async #visit(
+    difference: Difference,
+    nowMs: number,
+    onKey: (differing: Differing) => Promise<void> | undefined,
+  ): Promise<RewoundKeyspace> {
     const { keyspace } = difference;
     const counts = { keyspace, isCreated: this.#options.dropped.includes(keyspace), restored: 0, deleted: 0 };
     for (const differing of difference.keys(nowMs)) {
@@ -157,7 +177,11 @@ class RewindRun {
     const [nowMs, keyspaces] = [await this.#nowMs(), [] as RewoundKeyspace[]];
     for (const difference of differences) {
       const { keyspace } = difference;
-      keyspaces.push(await this.#visit(difference, nowMs, ({ key, wanted }) => onKey({ keyspace, key, action: wanted === null ? 'delete' : 'restore' })));
+      keyspaces.push(
+        await this.#visit(difference, nowMs, ({ key, wanted }) =>
+          onKey({ keyspace, key, action: wanted === null ? 'delete' : 'restore' }),
+        ),
+      );
     }
     return { keyspaces, abandonedMs: null, pauseMs: null };
   }
@@ -175,7 +199,15 @@ class RewindRun {
     const [owner, target, startMs] = [random().toString(36), tail.target.address, clock.monotonicMs()];
     let closed: Rewind;
     try {
-      const step = { step: 'close', after: last?.id ?? 0, owner, target, atMs, keyspaces: this.#keyspaces, prefix } as const;
+      const step = {
+        step: 'close',
+        after: last?.id ?? 0,
+        owner,
+        target,
+        atMs,
+        keyspaces: this.#keyspaces,
+        prefix,
+      } as const;
       const { nowMs, rewind: begun } = await cluster.rewind(step);
       const abandonedMs = await this.#awaitClosed(begun.id, nowMs);
       closed = (await cluster.rewind({ step: 'write', id: begun.id, abandonedMs })).rewind;
@@ -191,9 +223,14 @@ class RewindRun {
   }
 
   #refuseImports(): void {
-    const importing = this.#keyspaces.find((name) => this.#options.follower.partitionsOf(name).some(({ reader }) => reader?.isImporting));
+    const importing = this.#keyspaces.find((name) =>
+      this.#options.follower.partitionsOf(name).some(({ reader }) => reader?.isImporting),
+    );
     if (importing !== undefined)
-      throw new KvorumError('usage', `An import --follow into ${importing} is unfinished: end it with kvorum import --finish first`);
+      throw new KvorumError(
+        'usage',
+        `An import --follow into ${importing} is unfinished: end it with kvorum import --finish first`,
+      );
   }
 
   /** Stages large collections while clients still go on, so that a change of one element does not pause them for the whole key. */
@@ -222,7 +259,10 @@ class RewindRun {
     await this.#catchUp(closedMs);
     for (const untilMs = clock.monotonicMs() + CLOSING_MS_MAX; !this.#keyspaces.every(isClosed);) {
       if (clock.monotonicMs() > untilMs)
-        throw new KvorumError('no_leader', `Some partitions have not closed: ${this.#keyspaces.filter((name) => !isClosed(name)).join(', ')}`);
+        throw new KvorumError(
+          'no_leader',
+          `Some partitions have not closed: ${this.#keyspaces.filter((name) => !isClosed(name)).join(', ')}`,
+        );
       await this.#catchUp(tail.reachOf(this.#keyspaces) + 1);
     }
     const abandonedMs = Math.max(closedMs, this.#lastMs);
@@ -244,7 +284,8 @@ class RewindRun {
     // A collection is sent again under another load id, since a part of the staged one may be left.
     const [sender, again] = [senderOf(this.#load), senderOf(random())];
     const check = (outcome: Outcome): void => {
-      if (outcome !== 'done') throw new KvorumError('command_failed', `${keyspace} has refused a write of the rewind: ${outcome}`);
+      if (outcome !== 'done')
+        throw new KvorumError('command_failed', `${keyspace} has refused a write of the rewind: ${outcome}`);
     };
     for (const record of difference.moves()) await sender.add(unitOf({ moves: [record] }), check);
     const counts = await this.#visit(difference, await this.#nowMs(), async ({ key, staged, wanted }) => {

@@ -45,6 +45,7 @@ export class ScratchMap {
 
   /** Yields the entries whose keys begin with `prefix`, which ends with NUL, without it. It sees only what was flushed. */
   *under(prefix: string): Generator<readonly [key: string, value: Uint8Array], void, undefined> {
-    for (const [key, value] of this.#store.range(prefix, `${prefix.slice(0, -1)}\x01`)) yield [key.slice(prefix.length), value];
+    for (const [key, value] of this.#store.range(prefix, `${prefix.slice(0, -1)}\x01`))
+      yield [key.slice(prefix.length), value];
   }
 }

@@ -28,12 +28,19 @@ export function authorTest({ by }: Pick<Selection, 'by'>): (author: Author | nul
 }
 
 /** The `chosen` keyspaces, or all that have existed since `fromMs`. Throws `unknown_keyspace`. */
-export function keyspacesSince({ contents, target }: ArchiveTail, chosen: readonly string[], fromMs: number): readonly string[] {
+export function keyspacesSince(
+  { contents, target }: ArchiveTail,
+  chosen: readonly string[],
+  fromMs: number,
+): readonly string[] {
   const lifetimes = recordsOf(contents, 'lifetime');
   const known = new Set(lifetimes.map(({ keyspace }) => keyspace));
   const unknown = chosen.find((name) => !known.has(name));
   if (unknown !== undefined)
-    throw new KvorumError('unknown_keyspace', `${target.address} has no keyspace ${unknown}; it has: ${[...known].join(', ')}`);
+    throw new KvorumError(
+      'unknown_keyspace',
+      `${target.address} has no keyspace ${unknown}; it has: ${[...known].join(', ')}`,
+    );
   const recent = lifetimes.flatMap(({ keyspace, toMs }) => ((toMs ?? Infinity) >= fromMs ? keyspace : []));
   return [...new Set(chosen.length > 0 ? chosen : recent)];
 }
@@ -42,7 +49,10 @@ export function keyspacesSince({ contents, target }: ArchiveTail, chosen: readon
 export function gapsIn(contents: Contents, keyspace: string, [fromMs, toMs]: Span): readonly Span[] {
   const known = loggedSpans(contents, [keyspace]);
   const starts = [fromMs, ...known.map(([, endMs]) => endMs + 1)];
-  const gaps = starts.map((startMs, at): Span => [Math.max(startMs, fromMs), Math.min((known[at]?.[0] ?? Infinity) - 1, toMs)]);
+  const gaps = starts.map((startMs, at): Span => [
+    Math.max(startMs, fromMs),
+    Math.min((known[at]?.[0] ?? Infinity) - 1, toMs),
+  ]);
   return gaps.filter(([startMs, endMs]) => startMs <= endMs);
 }
 

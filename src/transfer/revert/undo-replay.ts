@@ -139,7 +139,10 @@ export class UndoReplay {
       const entry = key.startsWith(selection.prefix) ? ledger.get(place.keyspace, key) : null;
       if (entry?.obstacle !== null) continue;
       const isOwn = author === EXPIRY || author === EVICTION;
-      ledger.set(place.keyspace, isOwn ? { ...entry, revision: kind === 'delete' ? 0 : position } : { ...entry, obstacle });
+      ledger.set(
+        place.keyspace,
+        isOwn ? { ...entry, revision: kind === 'delete' ? 0 : position } : { ...entry, obstacle },
+      );
     }
   }
 
@@ -149,7 +152,11 @@ export class UndoReplay {
   }
 
   /** What keeps a key from being undone, if anything does. */
-  obstacleOf(keyspace: string, { firstMs, firstOrdinal, key, obstacle, revision }: Entry, present: CopiedKey | null): Obstacle | null {
+  obstacleOf(
+    keyspace: string,
+    { firstMs, firstOrdinal, key, obstacle, revision }: Entry,
+    present: CopiedKey | null,
+  ): Obstacle | null {
     if (obstacle !== null) return obstacle;
     const flush = [...this.#flushes.values()].find(
       ({ ordinal, place }) => ordinal > firstOrdinal && place.keyspace === keyspace && holds(place, key),

@@ -68,7 +68,11 @@ export async function undo(selection: Selection, options: RevertOptions): Promis
   if (catalog.rewind?.endedMs === null) throw new KvorumError('rewind_superseded', unfinishedText(catalog.rewind));
   const [{ sinceMs }, nowMs] = [selection, catalog.completeMs];
   const untilMs = Math.min(selection.untilMs ?? Infinity, nowMs);
-  if (sinceMs > untilMs) throw new KvorumError('usage', `--since is after ${untilMs === nowMs ? "the cluster's time, " : ''}${utcText(untilMs)}`);
+  if (sinceMs > untilMs)
+    throw new KvorumError(
+      'usage',
+      `--since is after ${untilMs === nowMs ? "the cluster's time, " : ''}${utcText(untilMs)}`,
+    );
   // Conditions on revisions make up for an archive that lacks later writes, but not for one that lacks selected ones.
   await tail.reach(nowMs, selection.keyspaces, cluster, options).catch((error: unknown) => {
     if (!isBehind(error) || tail.reachOf(selection.keyspaces) < untilMs) throw error;
@@ -80,7 +84,9 @@ export async function undo(selection: Selection, options: RevertOptions): Promis
   const replay = new UndoReplay({ ...options, ledger, selection: { ...selection, keyspaces, untilMs } });
   await replay.advance();
   if (replay.unnamed > 0 && selection.by.length > 0)
-    warn(`${replay.unnamed} writes in that time name no author, as those through a replica of 0.9, and --by selects none of them.`);
+    warn(
+      `${replay.unnamed} writes in that time name no author, as those through a replica of 0.9, and --by selects none of them.`,
+    );
   const run = new UndoRun(ledger, replay, options);
   await run.write(keyspaces);
   return { untilMs, writes: replay.writes, ...run.counts };
@@ -91,7 +97,12 @@ function isBehind(error: unknown): error is KvorumError {
 }
 
 /** Throws unless the archive has every write of the span. */
-function checkWhole({ contents, target }: ArchiveTail, keyspaces: readonly string[], sinceMs: number, untilMs: number): void {
+function checkWhole(
+  { contents, target }: ArchiveTail,
+  keyspaces: readonly string[],
+  sinceMs: number,
+  untilMs: number,
+): void {
   for (const name of keyspaces) {
     const gap = gapsIn(contents, name, [sinceMs, untilMs]).at(-1);
     if (gap === undefined) continue;
@@ -128,7 +139,11 @@ class UndoRun {
       const retried = this.#failed.filter(isWorthRetrying);
       this.#failed = this.#failed.filter((each) => !isWorthRetrying(each));
       for (const keyspace of keyspaces)
-        await this.#round(keyspace, retried.flatMap(([name, group]) => (name === keyspace ? [group] : [])), true);
+        await this.#round(
+          keyspace,
+          retried.flatMap(([name, group]) => (name === keyspace ? [group] : [])),
+          true,
+        );
     }
     await this.#keepFailed();
   }
@@ -177,11 +192,17 @@ class UndoRun {
       this.counts[isRetry ? 'restored' : 'unchanged'] += sizeOf(group) - differences.length;
     };
     if (isDryRun)
-      for (const { entry, wanted } of differences) await onKey({ keyspace, key: entry.key, action: wanted === null ? 'delete' : 'restore' });
+      for (const { entry, wanted } of differences)
+        await onKey({ keyspace, key: entry.key, action: wanted === null ? 'delete' : 'restore' });
     if (isDryRun || differences.length === 0) return count();
     const onOutcome = (outcome: Outcome): void => {
       if (outcome === 'done') count();
-      else this.#failed.push([keyspace, group, { reason: outcome === 'changed' || outcome === 'lost' ? 'written' : outcome }]);
+      else
+        this.#failed.push([
+          keyspace,
+          group,
+          { reason: outcome === 'changed' || outcome === 'lost' ? 'written' : outcome },
+        ]);
     };
     const unit = await this.#staged(differences, sender);
     if (typeof unit === 'string') onOutcome(unit);
@@ -199,7 +220,9 @@ class UndoRun {
       if ((bytes += bytesOf(last)) > UNIT.bytes) return 'too_large';
       items.push(last);
     }
-    const deleted = differences.flatMap(({ entry: { key }, revision, wanted }) => (wanted === null ? { key, revision } : []));
+    const deleted = differences.flatMap(({ entry: { key }, revision, wanted }) =>
+      wanted === null ? { key, revision } : [],
+    );
     return unitOf({ items, deleted });
   }
 

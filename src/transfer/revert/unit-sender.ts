@@ -44,7 +44,11 @@ export class UnitSender {
     if (queued.length === 0) return;
     [this.#queued, this.#bytes] = [[], 0];
     const sent = this.#cluster
-      .write(this.#keyspace, queued.map(([unit]) => unit), this.#mode)
+      .write(
+        this.#keyspace,
+        queued.map(([unit]) => unit),
+        this.#mode,
+      )
       .then((outcomes) => queued.forEach(([, onOutcome], at) => onOutcome(outcomes[at] as Outcome)));
     sent.catch(() => undefined); // `add` or `finish` reports it.
     this.#sending.push(sent);

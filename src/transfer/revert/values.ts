@@ -15,7 +15,8 @@ export function isLock(value: CopiedKey | null): boolean {
 
 /** What a key is worth writing back at `nowMs`: nothing that has expired, and no lock, whose owner is of the past. */
 export function liveAt(value: CopiedKey | null, nowMs: number): CopiedKey | null {
-  const isLive = ({ expiresAtMs }: { readonly expiresAtMs: number | null }): boolean => (expiresAtMs ?? Infinity) > nowMs;
+  const isLive = ({ expiresAtMs }: { readonly expiresAtMs: number | null }): boolean =>
+    (expiresAtMs ?? Infinity) > nowMs;
   if (value === null || isLock(value)) return null;
   if (!('values' in value)) return isLive(value) ? value : null;
   const values = value.values.filter(isLive);
@@ -57,7 +58,8 @@ function haveSameChunks(one: CopiedCollection, other: CopiedCollection): boolean
   const others = other.chunks()[Symbol.iterator]();
   for (const { elements, isLast } of one.chunks()) {
     const next = others.next();
-    if (next.done === true || next.value.isLast !== isLast || Buffer.compare(elements, next.value.elements) !== 0) return false;
+    if (next.done === true || next.value.isLast !== isLast || Buffer.compare(elements, next.value.elements) !== 0)
+      return false;
   }
   return true;
 }

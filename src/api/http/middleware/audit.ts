@@ -10,7 +10,12 @@ export interface AuditedAction {
 }
 
 /** Actions that consist of thousands of requests, whose audit lines are rate-limited. */
-export const CHUNKED_ACTIONS: ReadonlySet<string> = new Set(['restore', 'restoreMissing', 'importCommands', 'revertKeys']);
+export const CHUNKED_ACTIONS: ReadonlySet<string> = new Set([
+  'restore',
+  'restoreMissing',
+  'importCommands',
+  'revertKeys',
+]);
 
 const TEXT_LENGTH_MAX = 200;
 

@@ -27,7 +27,8 @@ const KEYSPACES: Field<readonly string[]> = {
     if (!Array.isArray(names) || names.length > 2 * KEYSPACES_MAX || names.some((name) => typeof name !== 'string'))
       throw new KvorumError('bad_request', '"keyspaces" must be a list of names');
     const unknown = (names as string[]).find((name) => exchange.router.keyspace(name) === undefined);
-    if (unknown !== undefined) throw new KvorumError('unknown_keyspace', `There is no keyspace ${JSON.stringify(unknown)}`);
+    if (unknown !== undefined)
+      throw new KvorumError('unknown_keyspace', `There is no keyspace ${JSON.stringify(unknown)}`);
     return names as string[];
   },
 };
@@ -67,7 +68,9 @@ export const REVERT_ROUTES: readonly RouteSpec[] = [
     isAudited: false,
     summary: 'Let the archivers store what they read at once, for three seconds',
     fields: {},
-    response: part.responses([400, 415, 503, 504], { 200: part.json('Whether an archiver runs', { running: part.FLAG }) }),
+    response: part.responses([400, 415, 503, 504], {
+      200: part.json('Whether an archiver runs', { running: part.FLAG }),
+    }),
     handle: (exchange) => exchange.jsonLater(hurryArchivers(exchange.router).then((running) => ({ running }))),
   }),
   route('POST', '/admin/revert/close', {
@@ -92,7 +95,10 @@ export const REVERT_ROUTES: readonly RouteSpec[] = [
     ...ADMIN,
     id: 'advanceRewind',
     summary: 'Record that a rewind is about to change keys',
-    fields: { id: ID, abandonedMs: neededCount('abandoned_ms', 'A time at which the archive has the closed keyspaces') },
+    fields: {
+      id: ID,
+      abandonedMs: neededCount('abandoned_ms', 'A time at which the archive has the closed keyspaces'),
+    },
     response: STEPPED,
     handle: (exchange, step) => exchange.jsonLater(stepRewind(exchange.router, { step: 'write', ...step })),
   }),

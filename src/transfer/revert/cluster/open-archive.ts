@@ -13,7 +13,11 @@ export interface OpenArchive extends Timing, Pick<FollowerOptions, 'onProgress' 
 }
 
 /** Rejects if the newest segments are damaged, since the writes in them would be overlooked. */
-export function withOpenArchive<Result>(address: string, progress: Progress, use: (open: OpenArchive) => Promise<Result>): Promise<Result> {
+export function withOpenArchive<Result>(
+  address: string,
+  progress: Progress,
+  use: (open: OpenArchive) => Promise<Result>,
+): Promise<Result> {
   let bytes = 0;
   const onProgress = (read: number): void => {
     bytes += read;
@@ -23,7 +27,10 @@ export function withOpenArchive<Result>(address: string, progress: Progress, use
   return withArchive(address, (target, found) => {
     if (found.damage[0] !== undefined) throw found.damage[0];
     return withStores((disk) => {
-      const scratch: OpenArchive['scratch'] = { newStore: () => disk.newRunStore(), discard: (store) => disk.discard(store as RunStore) };
+      const scratch: OpenArchive['scratch'] = {
+        newStore: () => disk.newRunStore(),
+        discard: (store) => disk.discard(store as RunStore),
+      };
       return use({ ...timing, tail: new ArchiveTail(target, found.contents), found, scratch, onProgress });
     });
   }).finally(() => progress.end());

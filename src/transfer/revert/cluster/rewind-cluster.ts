@@ -36,7 +36,8 @@ export async function rewindCluster(
     const { settings = {} } = await headAt(choices, atMs, { contents, target, withUsers: false });
     for (const name of names) {
       const saved = keyspaceIn(settings, name);
-      if (saved === undefined) throw new KvorumError('unknown_keyspace', `There is no keyspace ${name}, now or at that time`);
+      if (saved === undefined)
+        throw new KvorumError('unknown_keyspace', `There is no keyspace ${name}, now or at that time`);
       const { database, options: given } = saved;
       if (parseDatabaseName(name) !== null) await createDatabases(client, new Map([[name, name]]));
       else await createKeyspace(client, name, { ...given, ...(database !== undefined && { database }) }, options.warn);
