@@ -38,7 +38,10 @@ export function changesCommand(): Command {
 /** Remembers the last result, since consecutive changes mostly have one time and one author. */
 function remembered<Given, Result>(format: (given: Given) => Result): (given: Given) => Result {
   let last: readonly [Given, Result] | null = null;
-  return (given) => (last?.[0] === given ? (last as readonly [Given, Result]) : (last = [given, format(given)]))[1];
+  return (given) => {
+    if (last === null || last[0] !== given) last = [given, format(given)];
+    return last[1];
+  };
 }
 
 async function run(address: string, flags: ChangesFlags, isJson: boolean): Promise<void> {

@@ -11,7 +11,7 @@ import type { Exchange } from '../exchange.js';
 import { member, type JsonObject } from '../format/json.js';
 import { failOrForward, forwardedToLeader } from '../peers/forward.js';
 import { route, type RouteSpec } from '../route.js';
-import { inQuery, needed, text, type Field } from '../schema/fields.js';
+import { inQuery, text, type Field } from '../schema/fields.js';
 import * as part from '../schema/json-schema.js';
 import { neededCount, neededName } from './archive.js';
 import { KEYSPACE, octetsOf } from './backup.js';
@@ -83,12 +83,12 @@ export const REVERT_ROUTES: readonly RouteSpec[] = [
       target: neededName('target', "The archive's address"),
       atMs: neededCount('at_ms', 'The time to which the keyspaces go back'),
       keyspaces: KEYSPACES,
-      prefix: needed(text('prefix', { description: 'One character for each byte' }), '"prefix" is missing'),
+      prefix: text('prefix', { description: 'One character for each byte' }),
     },
     response: STEPPED,
-    handle: (exchange, step) => {
-      if (step.prefix.length > LIMITS.keyBytesCeiling) throw new KvorumError('key_too_large', '"prefix" is too long');
-      exchange.jsonLater(stepRewind(exchange.router, { step: 'close', ...step }));
+    handle: (exchange, { prefix = '', ...step }) => {
+      if (prefix.length > LIMITS.keyBytesCeiling) throw new KvorumError('key_too_large', '"prefix" is too long');
+      exchange.jsonLater(stepRewind(exchange.router, { step: 'close', ...step, prefix }));
     },
   }),
   route('POST', '/admin/revert/write', {

@@ -11,7 +11,7 @@ function bodyOf(step: RewindStep): NonNullable<ClusterRequest['body']> {
   if (step.step === 'open') return { id: step.id };
   if (step.step === 'write') return { id: step.id, abandoned_ms: step.abandonedMs };
   const { after, atMs, keyspaces, owner, prefix, target } = step;
-  return { after, at_ms: atMs, keyspaces, owner, prefix, target };
+  return { after, at_ms: atMs, keyspaces, owner, target, ...(prefix !== '' && { prefix }) };
 }
 
 export function httpTarget(client: KvorumClient): RevertTarget {
