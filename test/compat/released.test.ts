@@ -12,6 +12,7 @@ import { METRICS } from '../../src/observe/catalogue.js';
 import { TestCluster } from '../cluster/test-cluster.js';
 import { retryUntil } from '../fixtures/until.js';
 import { digestsOf } from './digests.js';
+import { userWith } from '../fixtures/users.js';
 import { buildReleased, CURRENT_CLI, LAST_RELEASE, releasedCli } from './build.js';
 import { checkpointFiles, EVERY_ENGINE, KEYSPACES, PATIENCE_MS, restart, SETTINGS } from './hosts.js';
 import { holdsAll, Load } from './load.js';
@@ -234,6 +235,10 @@ testRelease('a cluster is upgraded replica by replica while it takes writes', as
     await load.until(load.least + WRITES / 10);
     await honoursSessions(t, cluster, sessions);
     await honoursSessions(t, cluster, await sessionsAt(cluster.url(id)));
+    if (id !== 'n1') continue;
+    const users = [userWith('root', { role: 'admin' }), userWith('archiver', { role: 'backup' })];
+    const { body } = await cluster.ask(id, 'POST', '/admin/restore/users', { users, tokens: [] });
+    t.hasStrict(body, { code: 'unsupported_operation' }, 'an older replica would take the role backup for write');
   }
   await load.stop();
   for (const keyspace of KEYSPACES) {

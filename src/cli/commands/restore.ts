@@ -138,7 +138,7 @@ async function run(
       onProgress: (done) => progress.show(() => `${done}${flags.prefix === undefined ? ` of ${expected}` : ''} keys`),
       onDiffering: (keyspace, key, kind) => {
         progress.end();
-        differing.add(keyspace, key, kind);
+        return differing.add(keyspace, key, kind);
       },
     };
     if (flags.dryRun === true) {

@@ -1,5 +1,6 @@
 /** Prints the plan of a restore, and the keys that `--missing` keeps although they differ. */
 import { Buffer, isUtf8 } from 'node:buffer';
+import { once } from 'node:events';
 import { KvorumError } from '../../base/errors/error.js';
 import type { KeyString } from '../../kv/types.js';
 import type { KeyspacePlan, RestorePlan } from '../../transfer/backup/restore/restore-plan.js';
@@ -27,12 +28,13 @@ export class DifferingKeys {
     this.#json = isJson ? new JsonListPrinter('differing') : null;
   }
 
-  add(keyspace: string, name: KeyString, kind: DifferenceKind): void {
+  async add(keyspace: string, name: KeyString, kind: DifferenceKind): Promise<void> {
     this.#count++;
     const [bytes, [difference, text]] = [Buffer.from(name, 'latin1'), DIFFERENCES[kind]];
     const key = isUtf8(bytes) ? { key: bytes.toString() } : { key: null, key_base64: bytes.toString('base64') };
     if (this.#json !== null) this.#json.add([{ keyspace, ...key, difference }]);
     else process.stdout.write(`differs in ${keyspace} (${text}): ${visible(key.key ?? `base64 ${key.key_base64}`)}\n`);
+    if (process.stdout.writableNeedDrain) await once(process.stdout, 'drain');
   }
 
   /** Prints the result after the list. Throws `kept_keys_differ` unless the list is empty. */

@@ -12,7 +12,8 @@ import type { BackupChain } from '../backup-chain.js';
 import { readItems } from '../format/items.js';
 import { compareSaved, savedItems } from './saved-comparison.js';
 
-export type OnDiffering = (keyspace: string, key: KeyString, kind: DifferenceKind) => void;
+/** Resolves when there is room for the next key. */
+export type OnDiffering = (keyspace: string, key: KeyString, kind: DifferenceKind) => Promise<void>;
 
 interface Selection {
   readonly names: ReadonlyMap<string, string>;
@@ -77,7 +78,7 @@ export class KeptKeys implements RestoringClient, AsyncDisposable {
       const isKept = (key: KeyString): boolean => store.reader.has(`${keyspace}/${key}`);
       const items = savedItems(chain, saved, prefix);
       for await (const { key, verdict } of compareSaved(this.#client, disk, view, items, isKept))
-        if (verdict !== 'equal') onDiffering(keyspace, key, verdict);
+        if (verdict !== 'equal') await onDiffering(keyspace, key, verdict);
     }
   }
 

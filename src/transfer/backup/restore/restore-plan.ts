@@ -91,7 +91,7 @@ async function compared(
       if (missing && isInTarget) kept++;
       else keys++;
       if (!isInTarget || verdict === 'equal') continue;
-      if (missing) onDiffering?.(view.keyspace, key, verdict);
+      if (missing) await onDiffering?.(view.keyspace, key, verdict);
       else replaced++;
     }
   } finally {
