@@ -6,6 +6,7 @@ import type { Rewind } from '../../replica/system-control.js';
 import { checkCluster } from '../archive/catalog.js';
 import type { Chain } from '../archive/contents.js';
 import type { Choice } from '../archive/coverage.js';
+import { settleMoves } from '../archive/moves.js';
 import { replayChains } from '../archive/replay.js';
 import type { Catalog } from '../archive/source.js';
 import { keyspaceIn } from '../backup/format/settings.js';
@@ -76,6 +77,7 @@ export async function rewind(request: RewindRequest, options: RewindOptions): Pr
     contents: tail.contents,
     newStore: () => scratch.newStore(),
   });
+  const moved = settleMoves(past);
   if (dropped.length > 0 && !isDryRun) await options.create(dropped);
   const { completeMs: fromMs } = await cluster.catalog();
   await tail.reach(fromMs, keyspaces, cluster, options);
@@ -87,7 +89,7 @@ export async function rewind(request: RewindRequest, options: RewindOptions): Pr
         keyspace,
         prefix,
         past: past.filter(({ chain }) => chain.place.keyspace === keyspace),
-        moved: new Map(),
+        moved: moved.get(keyspace) ?? new Map(),
         present: () => follower.partitionsOf(keyspace),
         map,
         onCompared: (keys) => options.onCompared?.(keys),

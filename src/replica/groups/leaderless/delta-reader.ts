@@ -29,7 +29,7 @@ const IDLE_AGE_MS = 1000;
 const WAIT_MS = 2000;
 
 export interface DeltaReaderOptions {
-  readonly member: Pick<LeaderlessMemberOptions, 'clock' | 'group' | 'self' | 'state' | 'store' | 'time'>;
+  readonly member: Pick<LeaderlessMemberOptions, 'clock' | 'group' | 'rewindId' | 'self' | 'state' | 'store' | 'time'>;
   readonly core: Pick<Leaderless, 'batchAt' | 'bootOf' | 'members' | 'quiescent'>;
   readonly kv: DottedView;
   readonly bounded: BoundedReads;
@@ -69,8 +69,8 @@ export class DeltaReader implements GroupLog {
     const { bounded, core, member } = this.#options;
     this.#checkSound();
     await new Promise<void>((resolve, reject) => {
-      const waiter = { onReadable: () => resolve(), onError: (_token: number, error: Error) => reject(error) };
-      bounded.readAfterAlive(sinceMs, WAIT_MS, waiter);
+      const onError = (_token: number, error: Error): void => reject(error);
+      bounded.readAfterAlive(sinceMs, WAIT_MS, { passesRewind: true, onReadable: () => resolve(), onError });
     });
     this.#checkSound();
     return core.members.filter((id) => id !== member.self && bounded.freshness.sinceMs([id]) < sinceMs);
@@ -81,7 +81,8 @@ export class DeltaReader implements GroupLog {
     if (cursor.group !== this.#group || cursor.vector === undefined) return 'replaced';
     const [had, askedMs] = [vectorIn(cursor), member.clock.monotonicMs()];
     this.#holds.hold((this.#read = had));
-    const isIdle = core.quiescent && sameVector(had, kv.vector);
+    // A rewind waits for this read while its keyspaces are closed.
+    const isIdle = core.quiescent && sameVector(had, kv.vector) && (member.rewindId?.() ?? 0) === 0;
     const unheard = await this.#hearPeers(isIdle ? askedMs - IDLE_AGE_MS : askedMs);
     const isLost = cursor.vector.some(([origin, seq, boot]) => {
       if (seq > positionOf(kv.vector, origin as OriginId)) return unheard.length === 0;
