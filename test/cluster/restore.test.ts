@@ -53,7 +53,7 @@ t.test('function libraries are saved with the whole cluster, and replace others 
   await kvorum(source, 'backup', part, '--keyspace', 'default');
   t.strictSame(
     [before, full, part].map((file) => readFileSync(file, 'latin1')[14]),
-    ['1', '4', '1'],
+    ['5', '5', '5'],
   );
 
   await kvorum(target, 'restore', before, full, '--keyspace', 'default');
