@@ -35,19 +35,20 @@ for (const engine of SIMULATED_ENGINES) {
         ...(engine === 'raft' && { jobsPopped, jobsPoppedBlocking }),
       };
       const { worldsImporting } = statistics.mixed;
-      const { copiesRead, partitionsCompared } = statistics.archive;
+      const { partitionsCompared } = statistics.archive;
       return {
         ...busy(statistics),
         ...above(often, 1, statistics.runs),
-        ...above(isOrdered ? { worldsImporting, partitionsCompared } : { copiesRead }),
+        ...above({ partitionsCompared, ...(isOrdered && { worldsImporting }) }),
       };
     },
     rare: ({ archive, crashes, cuts, members, mixed, pauses, runs, splits }) => {
       const { collectionsRenamed, drops, historiesRefused, jobsPopped, jobsPoppedBlocking, locksLost } = mixed;
       const { firstWrites, moves, transfersOverLimit, worldsImporting, worldsMoving } = mixed;
-      const { chainsReplaced, copiesRead: _copiesRead, ...archived } = archive;
+      const { chainsReplaced, movesRestored, ...archived } = archive;
       const ordered = {
         chainsReplaced,
+        movesRestored,
         collectionsRenamed,
         firstWrites,
         functionsCalled: mixed.functionsCalled,

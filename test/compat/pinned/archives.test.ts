@@ -76,7 +76,7 @@ t.test('a missing snapshot is named, and the other keyspaces stay restorable', a
   const shown: unknown = JSON.parse((await run(['archive', 'show', target, '-o', 'json'])).stdout);
   t.hasStrict(shown, { damage: [`The object ${name} of ${target} is missing`] });
   t.strictSame((shown as Overview).restorable, []);
-  t.hasStrict(await run(['export', target, '--at', BEFORE_FLUSH]), { exit: 9, stdout: '' });
+  t.hasStrict(await run(['export', target, '--at', BEFORE_FLUSH, '--keyspace', 'default']), { exit: 9, stdout: '' });
   t.equal((await run(['export', target, '--at', COPIED, '--keyspace', 'likes'])).stdout, `${LIKES.join('\n')}\n`);
 });
 

@@ -1,6 +1,8 @@
+import { assertDefined } from '../../../src/base/assert.js';
+import { HEALED_LINKS } from '../../../src/lab/sim/plan/healed.js';
 import { HOUR_MS } from '../../../src/lab/sim/plan/nemesis/mixed.js';
 import type { ArchivePlan, Plan } from '../../../src/lab/sim/plan/plan.js';
-import { directed, repeated, type Action } from '../directed.js';
+import { directed, LEADERLESS, repeated, type Action } from '../directed.js';
 import { edit, type Mutant } from '../mutant.js';
 
 /** A small archived cluster, to which two sessions write. */
@@ -32,6 +34,29 @@ const BEHIND = archived(
   [-HOUR_MS, 0, 0],
 );
 
+/** Sessions write to a leaderless keyspace whose replicas are far apart. */
+const DELTAS: Plan = {
+  ...archived([], KEEPING),
+  engine: 'lww',
+  leaderless: assertDefined(LEADERLESS.leaderless, 'the setting has no leader'),
+  network: { ...HEALED_LINKS, delayMinMs: 20, delayMeanMs: 10 },
+  safetyMs: 2500,
+};
+
+/** A client moves keys between databases. */
+const MOVING = directed(repeated(3, HANDOVER), {
+  expected: 0,
+  clients: 0,
+  mixed: {
+    isCreated: false,
+    partitions: 1,
+    clocksAheadMs: [],
+    clients: [{ kind: 'databases', seed: 1, fromMs: 0, thinkMeanMs: 60 }],
+    archive: KEEPING,
+  },
+});
+
+const LEADERLESS_TEST = 'test/unit/transfer/archive/leaderless.test.ts';
 const CONTINUITY = 'test/unit/transfer/archive/continuity.test.ts';
 
 export const ARCHIVE_MUTANTS: readonly Mutant[] = [
@@ -130,5 +155,64 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     rule: 'none',
     test: 'test/unit/transfer/archive/timeline.test.ts',
     edits: [edit('transfer/archive/timeline', 'Math.max(stampMs, page.groupMs)', 'stampMs')],
+  },
+  {
+    name: 'deltas-without-peers',
+    title: 'a leaderless member calls its page complete without the writes that its live peers have acknowledged',
+    rule: 'none',
+    plan: DELTAS,
+    by: ['restore-complete'],
+    edits: [
+      edit('replica/groups/leaderless/delta-reader', 'bounded.readAfterAlive(sinceMs, WAIT_MS, waiter)', 'resolve()'),
+      edit('replica/groups/leaderless/delta-reader', 'Math.min(askedMs, bounded.freshness.sinceMs(heard))', 'askedMs'),
+      edit('transfer/archive/unheard', 'page.unheard.length > 0', 'false'),
+    ],
+  },
+  {
+    name: 'deltas-by-counter',
+    title: 'the batches of different origins are archived by their Lamport counters, so that some are dated late',
+    rule: 'none',
+    plan: DELTAS,
+    by: ['restore-complete'],
+    edits: [edit('replica/groups/leaderless/delta-order', 'one.wallMs - other.wallMs || ', '')],
+  },
+  {
+    name: 'deltas-dated-early',
+    title: 'the batches of a leaderless page are dated at the previous read',
+    rule: 'none',
+    plan: DELTAS,
+    by: ['restore-not-later'],
+    edits: [edit('replica/groups/leaderless/delta-order', 'timeMs: wallMs', 'timeMs: 2')],
+  },
+  {
+    name: 'deltas-not-flushed',
+    title: 'a restore of a leaderless partition copies its snapshot without the replayed batches',
+    rule: 'none',
+    plan: DELTAS,
+    by: ['restore-committed'],
+    edits: [edit('transfer/archive/leaderless-replay', 'await this.flush();', '')],
+  },
+  {
+    name: 'unheard-members-unread',
+    title: 'the archiver reads only one side of a network partition, although it reaches both',
+    rule: 'none',
+    test: LEADERLESS_TEST,
+    edits: [edit('transfer/archive/unheard', 'page.unheard.length > 0', 'false')],
+  },
+  {
+    name: 'delivered-key-stays-in-source',
+    title: 'a restore keeps a key in its source although the destination is replayed past its arrival',
+    rule: 'none',
+    plan: MOVING,
+    by: ['restore-moved-once'],
+    edits: [edit('transfer/archive/moves', 'departures > arrivals.length', 'false')],
+  },
+  {
+    name: 'key-in-transit-left-out',
+    title: 'a restore leaves out a key that has left its source and not reached its destination',
+    rule: 'none',
+    plan: MOVING,
+    by: ['restore-moved-once'],
+    edits: [edit('transfer/archive/moves', 'departures < arrivals.length', 'false')],
   },
 ];

@@ -11,7 +11,7 @@ import { Violation, type Observer, type SimProcess } from '../../world/types.js'
 import { RIGHT_MS } from '../mixed/clocks.js';
 
 /** Times are whole milliseconds, and a deletion and the end of a read each move later batches by one. */
-const ROUNDING_MS = 3;
+export const ROUNDING_MS = 3;
 /** A timestamp's lag is rounded up by less than this share. */
 const LAG_ERROR = 0.001;
 
@@ -49,7 +49,7 @@ function entryKey(log: GroupId, { index, term }: Pick<Entry, 'index' | 'term'>):
 }
 
 /** Whether the groups belong to one creation of a keyspace, and `group` is from before the split that made `child`. */
-function precedesSplit(group: string, child: string): boolean {
+export function precedesSplit(group: string, child: string): boolean {
   const creationOf = (name: string): string | undefined => /^[^~/]*(?:~\d+)?/.exec(name)?.[0].replace(/~0$/, '');
   return creationOf(group) === creationOf(child) && generationOf(group) < generationOf(child);
 }

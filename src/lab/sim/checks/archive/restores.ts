@@ -3,6 +3,8 @@ import { recordsOf, type Contents, type Span } from '../../../../transfer/archiv
 import { planAt, restorableSpans } from '../../../../transfer/archive/coverage.js';
 import { SEGMENTS } from '../../../../transfer/archive/names.js';
 import { backupAt, replayChains, type ReplayOptions } from '../../../../transfer/archive/replay.js';
+import type { ReplayedPartition } from '../../../../transfer/archive/replayed-partition.js';
+import { SKEW_MS_MAX } from '../../../../transfer/archive/timeline.js';
 import { isDamage, openArchive } from '../../../../transfer/archive/segments.js';
 import { surveyArchive } from '../../../../transfer/archive/survey.js';
 import { assertDefined } from '../../../../base/assert.js';
@@ -16,11 +18,15 @@ import { frozenTarget, type BucketVersion, type Objects } from '../../clients/ar
 import { chance, pick } from '../../plan/random.js';
 import { Violation } from '../../world/types.js';
 import { RIGHT_MS } from '../mixed/clocks.js';
+import type { DeltaHistories } from './deltas.js';
 import type { PartitionHistories } from './histories.js';
+import { checkMovedOnce, type MoveHistories } from './moves.js';
 
 /** The restores of one world from intact archives, and from damaged ones. */
 const MOMENTS = 24;
 const DAMAGES = 4;
+/** The restores during moves, and the most by which the second keyspace is replayed further or less far, as for the newest state. */
+const MOVES = { restores: 16, apartMs: 60 } as const;
 
 /** Restores run after the world, so their stores need no time. Longer timers only tidy up. */
 const AT_ONCE: Scheduler = {
@@ -56,6 +62,8 @@ function includes(spans: readonly Span[], fromMs: number, toMs = fromMs): boolea
 
 export interface RestoreChecksOptions {
   readonly histories: PartitionHistories;
+  readonly deltas: DeltaHistories;
+  readonly moves: MoveHistories;
   readonly keepMs: number;
   readonly prng: Prng;
   readonly statistics: ArchiveStatistics;
@@ -91,6 +99,33 @@ export class RestoreChecks {
       await this.#restore(version, moment, done === 0).catch(unexpected('archive-restorable'));
       if (done++ < DAMAGES) await this.#restoreDamaged(version, moment).catch(unexpected('damage-named'));
     }
+    for (let left = this.#options.moves.all.length > 0 ? MOVES.restores : 0; left > 0; left--)
+      await this.#restoreMove().catch(unexpected('restore-moved-once'));
+  }
+
+  /** Restores both keyspaces of a move at about its time. */
+  async #restoreMove(): Promise<void> {
+    const { moves, prng, statistics } = this.#options;
+    const { fromMs, move, toMs } = pick(prng, moves.all);
+    const atMs = prng.between(fromMs, toMs + MOVES.apartMs / 4) + 1;
+    const apartMs = chance(prng, 0.5) ? 0 : prng.between(0, 2 * MOVES.apartMs) - MOVES.apartMs;
+    const sides = [[move.from, atMs], [move.to, atMs + apartMs]] as const;
+    const serves = ({ contents, wasFreed }: Version): boolean =>
+      !wasFreed && sides.every(([name, ms]) => includes(restorableSpans(contents, [name]), ms));
+    const version = this.#versions.find(serves);
+    if (version === undefined) return;
+    const { options } = replayOf(version);
+    const partitions: ReplayedPartition[] = [];
+    for (const [name, ms] of sides) {
+      const chains = planAt(version.contents, ms, [name]).choices.flatMap((choice) => ('chains' in choice ? choice.chains : []));
+      if (chains.length === 0) return;
+      partitions.push(...(await replayChains(chains, ms, options)));
+    }
+    // A snapshot does not tell whether it is before a move or after it.
+    const isAfterSnapshot = partitions.some(({ chain }) => chain.snapshotIndex > 0 && chain.fromMs + SKEW_MS_MAX >= fromMs);
+    if (apartMs !== 0 && isAfterSnapshot) return;
+    checkMovedOnce(move, partitions, `with ${sides.map((side) => side.join(' at ')).join(' and ')}`);
+    statistics.movesRestored++;
   }
 
   /** A time that was restorable stays so while it is in the window, and the last one always. */
@@ -122,7 +157,7 @@ export class RestoreChecks {
    * faults some other one often has a gap. Returns null if the drawn keyspace has no restorable time.
    */
   #drawMoment({ contents, wasFreed }: Version, versions: readonly Version[]): Moment | null {
-    const { histories, keepMs, prng } = this.#options;
+    const { deltas, histories, keepMs, prng } = this.#options;
     const all = recordsOf(contents, 'chain');
     const names = all.length === 0 || chance(prng, 0.3) ? [] : [pick(prng, all).place.keyspace];
     const chains = all.filter(({ place }) => names.every((name) => name === place.keyspace));
@@ -131,7 +166,7 @@ export class RestoreChecks {
     const summary = { ...contents.summary, fromMs: Math.max(contents.summary.fromMs, windowMs) };
     const spans = restorableSpans({ ...contents, summary }, names);
     if (spans.length === 0) return null;
-    const edges = (): number[] => chains.flatMap(({ cursor }) => histories.edgesOf(cursor.group));
+    const edges = (): number[] => chains.flatMap(({ cursor }) => (cursor.vector === undefined ? histories : deltas).edgesOf(cursor.group));
     const ends = (): number[] => chains.flatMap(({ fromMs, toMs }) => [fromMs, toMs, toMs + 1]);
     const times = pick(prng, [() => spans.flat(), ends, edges, edges])().filter((each) => includes(spans, each));
     const [fromMs, toMs] = pick(prng, spans);
@@ -152,34 +187,29 @@ export class RestoreChecks {
     moment: Moment,
     asBackup: boolean,
   ): Promise<void> {
-    const { healedMs, histories, statistics } = this.#options;
+    const { deltas, healedMs, histories, statistics } = this.#options;
     const { atMs, names, passedMs } = moment;
     const { choices, lacking } = planAt(contents, atMs, names);
     if (lacking.length > 0) throw new Violation('archive-restorable', `${atMs} is listed, and lacks ${lacking.join()}`);
     const chains = choices.flatMap((choice) => ('chains' in choice ? choice.chains : []));
     const groups = chains.map(({ cursor }) => cursor.group);
     histories.checkChoice(groups, atMs, names);
-    const fs = new SimulatedFileSystem();
-    const host = new RunHost({ fs, scheduler: AT_ONCE, jobs: 'none' });
-    const stores: RunStore[] = [];
-    const newStore = (): RunStore => {
-      fs.makeDirSync(`/${stores.length}`);
-      stores.push(new RunStore(host, `/${stores.length}`));
-      return assertDefined(stores.at(-1), 'the store was added');
-    };
-    const options: ReplayOptions = { target: frozenTarget(objects), contents, newStore };
+    const { options, stores } = replayOf({ contents, objects });
     for (const [at, partition] of (await replayChains(chains, atMs, options)).entries()) {
+      statistics.partitionsCompared++;
+      if (partition.reader === null) {
+        await deltas.checkState(partition, atMs, this.#completeMsOf(partition.chain.id, atMs));
+        continue;
+      }
       await partition.flush();
       const store = assertDefined(stores[at], 'each chain has a store');
       const { meta } = assertDefined(store.mark, 'a snapshot was installed');
       const { cursor, id } = partition.chain;
       const digest = KvStateMachine.open(store, meta).digest();
       histories.checkState(cursor.group, digest, atMs, passedMs, this.#completeMsOf(id, atMs));
-      statistics.partitionsCompared++;
     }
-    const saved = choices.filter((choice) => asBackup || 'copy' in choice);
+    const saved = asBackup ? choices : [];
     for await (const _frames of backupAt(saved, atMs, { ...options, isForRestore: true, withUsers: true }));
-    statistics.copiesRead += choices.filter((choice) => 'copy' in choice).length;
     statistics.moments++;
     statistics.momentsAmidFaults += Number(atMs <= healedMs);
   }
@@ -224,4 +254,18 @@ function unexpected(invariant: string): (error: Error) => never {
   return (error) => {
     throw error instanceof Violation ? error : new Violation(invariant, `a restore fails with ${error.stack}`);
   };
+}
+
+/** The options of a replay in memory, and the stores that it has opened. */
+function replayOf({ contents, objects }: Pick<Version, 'contents' | 'objects'>): { options: ReplayOptions; stores: RunStore[] } {
+    const fs = new SimulatedFileSystem();
+    const host = new RunHost({ fs, scheduler: AT_ONCE, jobs: 'none' });
+    const stores: RunStore[] = [];
+    const newStore = (): RunStore => {
+      fs.makeDirSync(`/${stores.length}`);
+      stores.push(new RunStore(host, `/${stores.length}`));
+      return assertDefined(stores.at(-1), 'the store was added');
+    };
+    const options: ReplayOptions = { target: frozenTarget(objects), contents, newStore };
+  return { options, stores };
 }

@@ -17,9 +17,9 @@ export function createArchiveStatistics() {
     /** The moments that were restored, and those among them before the faults ended. */
     moments: 0,
     momentsAmidFaults: 0,
-    /** The restored partitions that were compared with their histories, and the leaderless copies that were read. */
+    /** The restored partitions that were compared with their histories, and the moves whose keys were looked for. */
     partitionsCompared: 0,
-    copiesRead: 0,
+    movesRestored: 0,
     /** The restores from a damaged archive that were refused, and those that were right. */
     damageRefused: 0,
     damageSurvived: 0,

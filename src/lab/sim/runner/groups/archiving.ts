@@ -2,7 +2,9 @@ import { recordsOf } from '../../../../transfer/archive/contents.js';
 import { restorableSpans } from '../../../../transfer/archive/coverage.js';
 import { CLAIM_MS } from '../../../../transfer/archive/source.js';
 import { createPrng } from '../../../../base/prng.js';
+import { DeltaHistories } from '../../checks/archive/deltas.js';
 import { PartitionHistories } from '../../checks/archive/histories.js';
+import { MoveHistories } from '../../checks/archive/moves.js';
 import { contentsOf, RestoreChecks } from '../../checks/archive/restores.js';
 import { Archivers } from '../../clients/archive/archivers.js';
 import { putOf, TAGS } from '../../clients/mixed/client.js';
@@ -22,6 +24,8 @@ const STEP_MS = 100;
 /** Archives a mixed world, and checks the archive when the clients have finished. */
 export class Archiving {
   readonly histories: PartitionHistories;
+  readonly deltas: DeltaHistories;
+  readonly moves: MoveHistories;
   readonly #parts: ClientsOptions;
   readonly #cluster: Cluster;
   readonly #plan: ArchivePlan;
@@ -37,6 +41,8 @@ export class Archiving {
       () => cluster.nowMs,
       () => cluster.replicas,
     );
+    this.deltas = new DeltaHistories(this.histories, () => cluster.nowMs, parts.plan.mixed?.partitions ?? 1);
+    this.moves = new MoveHistories(this.histories);
     this.#archivers = new Archivers(cluster, parts.world.time, plan);
     cluster.statistics.archive.worlds = 1;
   }
@@ -89,10 +95,12 @@ export class Archiving {
 
   /** Restores drawn moments from the versions that the bucket has had. Throws Violation. */
   async check(): Promise<void> {
-    const { histories } = this;
+    const { deltas, histories, moves } = this;
     const { keepMs, seed } = this.#plan;
     await new RestoreChecks({
       histories,
+      deltas,
+      moves,
       keepMs,
       prng: createPrng(seed).fork('restores'),
       statistics: this.#cluster.statistics.archive,
