@@ -62,6 +62,7 @@ function completeMsOf(router: Router, askedMs: number): number {
 }
 
 async function catalogOf(router: Router): Promise<Catalog> {
+  router.onArchiver?.();
   const askedMs = router.nowMs();
   // The list of keyspaces lags behind the system group while the children of a split are being written.
   const isCurrent = (await catchUp(router)) && router.system?.isFollowed !== false;

@@ -32,6 +32,9 @@ import { ReplicaAccess } from './replica-access.js';
 import { askIdleSeconds } from '../replica/routing/forwarding/idle-times.js';
 import { withBound } from '../replica/accounts/alterations.js';
 
+/** For how long a replica without a system group counts as archived after the request of an archiver. */
+const ARCHIVED_MS = 10 * 60_000;
+
 /** Duration of a stalled WAL fsync beyond which the liveness check fails. */
 const STALL_MS_MAX = 10_000;
 
@@ -78,6 +81,8 @@ export class NodeRouter implements Router {
   /** Set once the replica refuses new requests during shutdown. */
   draining = false;
   readonly #options: NodeRouterOptions;
+  /** The time of the last request of an archiver; 0 if there was none. */
+  #archiverMs = 0;
   readonly #keyspaces: ReplicaKeyspaces;
   readonly #access: ReplicaAccess;
   readonly #topologyReplicas: readonly ReplicaInfo[];
@@ -168,7 +173,11 @@ export class NodeRouter implements Router {
   }
 
   get isArchived(): boolean {
-    return this.system?.isArchived === true;
+    return this.system?.isArchived ?? (this.#archiverMs > 0 && this.nowMs() - this.#archiverMs < ARCHIVED_MS);
+  }
+
+  onArchiver(): void {
+    this.#archiverMs = this.nowMs();
   }
 
   get access(): AccessControl {

@@ -84,6 +84,8 @@ export interface Router {
   readonly historyId: string | null;
   /** True while the cluster has an archive, for which writes name their authors. */
   readonly isArchived: boolean;
+  /** Notes a request of an archiver. Without a system group, only those tell a replica of an archive. */
+  onArchiver?(): void;
   readonly self: ReplicaId;
   readonly region: string | null;
   /**

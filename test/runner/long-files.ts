@@ -27,6 +27,7 @@ export const LONG_FILES: readonly string[] = [
   'cluster/applications',
   'cluster/archive',
   'cluster/archive-buckets',
+  'cluster/archive-leaderless',
   'cluster/backup',
   'cluster/backup-moves',
   'cluster/blocking',

@@ -172,8 +172,7 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     name: 'deltas-by-counter',
     title: 'the batches of different origins are archived by their Lamport counters, so that some are dated late',
     rule: 'none',
-    plan: DELTAS,
-    by: ['restore-complete'],
+    test: LEADERLESS_TEST,
     edits: [edit('replica/groups/leaderless/delta-order', 'one.wallMs - other.wallMs || ', '')],
   },
   {

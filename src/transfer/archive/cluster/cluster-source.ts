@@ -23,6 +23,8 @@ import type { Requests } from '../../../client/requests.js';
 const POLL_MS = 3000;
 /** A stream may be silent for long, during a checkpoint or under backpressure. Pings show that its replica still runs. */
 const STREAM = { silenceMs: 600_000, pingEveryMs: 1000 } as const;
+/** A replica that has restarted names no authors for up to this time, unless the cluster has a system group. */
+const TELL_ALL_MS = 2000;
 /** The errors that every replica would give. */
 const FINAL: ReadonlySet<string> = new Set(['bad_request', 'forbidden', 'unauthenticated']);
 /** The answers of a replica of 0.9 to the requests for a leaderless partition. */
@@ -103,6 +105,16 @@ class Replicas {
     // `poor` has holes at the ranks that no replica has given, and `Object.values` skips them.
     if (poor.length > 0) return Object.values(poor)[0] as Result;
     throw failureOf(errors);
+  }
+
+  /** Sends a request to every replica, whose answers do not matter. */
+  tellAll(path: string): void {
+    for (const endpoint of new Set(this.#requests.readers(false))) {
+      this.#requests.openOnce(endpoint, path, { timeoutMs: POLL_MS }).then(
+        (response) => typeof response === 'string' || response.on('error', () => undefined).resume(),
+        () => undefined,
+      );
+    }
   }
 
   /** Resolves to the response, or to the address that it redirects to. */
@@ -196,14 +208,19 @@ function pageRequest(
 export function clusterSource(client: KvorumClient): ArchiveSource {
   // The choice of replicas is no part of the client's public interface.
   const replicas = new Replicas(client['requests']);
+  let toldMs = -Infinity;
   return {
-    catalog: () =>
-      replicas.ask({
-        subject: '',
-        path: '/admin/archive/catalog',
-        read: catalogOf,
-        poorness: ({ completeMs }) => (completeMs === 0 ? 0 : -1),
-      }),
+    catalog: async () => {
+      const path = '/admin/archive/catalog';
+      const poorness = ({ completeMs }: Catalog): number => (completeMs === 0 ? 0 : -1);
+      const catalog = await replicas.ask({ subject: '', path, read: catalogOf, poorness });
+      // Only a system group stores denials. Without one, each replica must hear of the archiver, so that its writes name their authors.
+      if (catalog.settings.access.takes_denials !== true && performance.now() - toldMs >= TELL_ALL_MS) {
+        toldMs = performance.now();
+        replicas.tellAll(path);
+      }
+      return catalog;
+    },
     libraries: () =>
       replicas.ask({
         subject: '',

@@ -5,6 +5,7 @@ import { DottedKv } from '../../../../kv/dotted/index.js';
 import { NO_RECORDS } from '../../../../kv/merged/scratch.js';
 import { collectionOf } from '../../../../kv/collections/open-collection.js';
 import type { CopiedKey } from '../../../../replica/group-admin.js';
+import { isLeaderless } from '../../../../replica/groups/any-member.js';
 import { copiedKey } from '../../../../replica/groups/common/state-copy.js';
 import type { ReplayedPartition } from '../../../../transfer/archive/replayed-partition.js';
 import { partitionOfGroup } from '../../world/group-names.js';
@@ -33,13 +34,11 @@ interface Group {
 
 function textOf(value: CopiedKey | null): string {
   if (value === null) return 'absent';
-  const bytesAsText = (_name: string, part: unknown): unknown =>
-    part instanceof Uint8Array ? Buffer.from(part).toString('latin1') : part;
+  const shown = (part: unknown): unknown => (part instanceof Uint8Array ? Buffer.from(part).toString('latin1') : part);
+  const elements = 'chunks' in value ? [...value.chunks()].flatMap((chunk) => chunk.elements) : [];
+  const values = 'values' in value ? value.values.map(({ end, source, start }) => [source.subarray(start, end)]) : [];
+  const parts: string[] = [...elements, ...values].map((each) => JSON.stringify(Object.values(each).map(shown)));
   // Members agree on the elements of a collection, but not on their order.
-  const parts =
-    'chunks' in value
-      ? [...value.chunks()].flatMap(({ elements }) => elements.map((each) => JSON.stringify(Object.values(each).map((part) => bytesAsText('', part)))))
-      : value.values.map(({ end, source, start }) => Buffer.from(source.subarray(start, end)).toString('latin1'));
   return parts.sort().join(' ');
 }
 
@@ -62,7 +61,7 @@ export class DeltaHistories implements Observer {
   onTurn({ served }: SimProcess): void {
     if (this.#suspicions.at(-1) === this.#nowMs()) return;
     const suspects = [...(served?.members.values() ?? [])].some(
-      (member) => 'bounded' in member && 'core' in member && member.core.aliveMembers().length < member.core.members.length,
+      (member) => isLeaderless(member) && member.core.aliveMembers().length < member.core.members.length,
     );
     if (suspects) this.#suspicions.push(this.#nowMs());
   }
@@ -80,7 +79,7 @@ export class DeltaHistories implements Observer {
     group.isAmbiguous ||= Buffer.compare(delta.batch.encoded, batch.encoded) !== 0;
     delta.holders.add(process.id);
     const member = process.memberOf(partitionOfGroup(log));
-    const members = member !== null && 'core' in member ? member.core.members : [];
+    const members = member !== null && isLeaderless(member) ? member.core.members : [];
     if (members.length > 1 && members.every((id) => delta.holders.has(id)))
       delta.everywhereMs = Math.min(delta.everywhereMs, latestMs);
   }
@@ -129,9 +128,16 @@ export class DeltaHistories implements Observer {
   }
 }
 
-async function compareKeys(partition: ReplayedPartition, batches: readonly OriginBatch[], restored: string): Promise<void> {
+async function compareKeys(
+  partition: ReplayedPartition,
+  batches: readonly OriginBatch[],
+  restored: string,
+): Promise<void> {
   const { conflicts, hash_seed: hashSeed, partition: number, partitions } = partition.chain.place;
-  const model = DottedKv.open(NO_RECORDS, null, { conflicts: conflicts === 'siblings' ? conflicts : 'lww', conflictLog: 0 });
+  const model = DottedKv.open(NO_RECORDS, null, {
+    conflicts: conflicts === 'siblings' ? conflicts : 'lww',
+    conflictLog: 0,
+  });
   for (const batch of batches.toSorted((one, other) => one.counter - other.counter)) model.apply(batch, null);
   const { reader } = model;
   reader.nowMs = partition.nowMs;
@@ -141,15 +147,24 @@ async function compareKeys(partition: ReplayedPartition, batches: readonly Origi
     for (const value of page) found.set(value.key, textOf(value));
   copy.close();
   const keys = reader.scan({ start: '', end: null, limit: Infinity, maxBytes: Infinity }).items.map(([key]) => key);
-  for (const key of new Set([...keys.filter((each) => partitionOf(each, partitions, hashSeed) === number), ...found.keys()])) {
+  for (const key of new Set([
+    ...keys.filter((each) => partitionOf(each, partitions, hashSeed) === number),
+    ...found.keys(),
+  ])) {
     const item = reader.get(key);
     const values = item?.siblings?.map((sibling) => ({ ...sibling, expiresAtMs: null }));
-    const open = (): ReturnType<typeof collectionOf> => collectionOf(reader.elementsOf(), key, item as NonNullable<typeof item>);
-    const wanted = textOf(item === undefined ? null : values ? { key, revision: 0, values } : copiedKey(key, item, 0, open));
+    const open = (): ReturnType<typeof collectionOf> =>
+      collectionOf(reader.elementsOf(), key, item as NonNullable<typeof item>);
+    const wanted = textOf(
+      item === undefined ? null : values ? { key, revision: 0, values } : copiedKey(key, item, 0, open),
+    );
     const [read, copied] = [textOf(partition.read(key)), found.get(key)];
     // The snapshot's member has collected by its own time, and a copy may hold a value that has expired.
     if (read === 'absent' && (item === undefined || item.expiresAtMs !== undefined)) continue;
     if (read !== wanted || (values === undefined && copied !== wanted))
-      throw new Violation('restore-committed', `${restored} with ${key} as ${read} and ${copied}, and not as ${wanted}`);
+      throw new Violation(
+        'restore-committed',
+        `${restored} with ${key} as ${read} and ${copied}, and not as ${wanted}`,
+      );
   }
 }

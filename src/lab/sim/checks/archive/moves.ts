@@ -42,7 +42,11 @@ export class MoveHistories implements Observer {
 }
 
 /** Throws unless the key of a move that has begun is in exactly one of the partitions, once their moves are settled. */
-export function checkMovedOnce({ from, key, to }: KeyMove, partitions: readonly ReplayedPartition[], when: string): void {
+export function checkMovedOnce(
+  { from, key, to }: KeyMove,
+  partitions: readonly ReplayedPartition[],
+  when: string,
+): void {
   const settled = settleMoves(partitions);
   const places = [from, to].filter((keyspace) => {
     const decided = settled.get(keyspace)?.get(key);
@@ -50,5 +54,8 @@ export function checkMovedOnce({ from, key, to }: KeyMove, partitions: readonly 
     return (decided === undefined ? replayed : decided) !== null;
   });
   if (places.length === 1) return;
-  throw new Violation('restore-moved-once', `${when}, ${key.slice(0, 40)} is in ${places.join(' and ') || 'no database'}`);
+  throw new Violation(
+    'restore-moved-once',
+    `${when}, ${key.slice(0, 40)} is in ${places.join(' and ') || 'no database'}`,
+  );
 }

@@ -109,7 +109,10 @@ export class RestoreChecks {
     const { fromMs, move, toMs } = pick(prng, moves.all);
     const atMs = prng.between(fromMs, toMs + MOVES.apartMs / 4) + 1;
     const apartMs = chance(prng, 0.5) ? 0 : prng.between(0, 2 * MOVES.apartMs) - MOVES.apartMs;
-    const sides = [[move.from, atMs], [move.to, atMs + apartMs]] as const;
+    const sides = [
+      [move.from, atMs],
+      [move.to, atMs + apartMs],
+    ] as const;
     const serves = ({ contents, wasFreed }: Version): boolean =>
       !wasFreed && sides.every(([name, ms]) => includes(restorableSpans(contents, [name]), ms));
     const version = this.#versions.find(serves);
@@ -117,12 +120,16 @@ export class RestoreChecks {
     const { options } = replayOf(version);
     const partitions: ReplayedPartition[] = [];
     for (const [name, ms] of sides) {
-      const chains = planAt(version.contents, ms, [name]).choices.flatMap((choice) => ('chains' in choice ? choice.chains : []));
+      const chains = planAt(version.contents, ms, [name]).choices.flatMap((choice) =>
+        'chains' in choice ? choice.chains : [],
+      );
       if (chains.length === 0) return;
       partitions.push(...(await replayChains(chains, ms, options)));
     }
     // A snapshot does not tell whether it is before a move or after it.
-    const isAfterSnapshot = partitions.some(({ chain }) => chain.snapshotIndex > 0 && chain.fromMs + SKEW_MS_MAX >= fromMs);
+    const isAfterSnapshot = partitions.some(
+      ({ chain }) => chain.snapshotIndex > 0 && chain.fromMs + SKEW_MS_MAX >= fromMs,
+    );
     if (apartMs !== 0 && isAfterSnapshot) return;
     checkMovedOnce(move, partitions, `with ${sides.map((side) => side.join(' at ')).join(' and ')}`);
     statistics.movesRestored++;
@@ -166,7 +173,8 @@ export class RestoreChecks {
     const summary = { ...contents.summary, fromMs: Math.max(contents.summary.fromMs, windowMs) };
     const spans = restorableSpans({ ...contents, summary }, names);
     if (spans.length === 0) return null;
-    const edges = (): number[] => chains.flatMap(({ cursor }) => (cursor.vector === undefined ? histories : deltas).edgesOf(cursor.group));
+    const edges = (): number[] =>
+      chains.flatMap(({ cursor }) => (cursor.vector === undefined ? histories : deltas).edgesOf(cursor.group));
     const ends = (): number[] => chains.flatMap(({ fromMs, toMs }) => [fromMs, toMs, toMs + 1]);
     const times = pick(prng, [() => spans.flat(), ends, edges, edges])().filter((each) => includes(spans, each));
     const [fromMs, toMs] = pick(prng, spans);
@@ -257,15 +265,18 @@ function unexpected(invariant: string): (error: Error) => never {
 }
 
 /** The options of a replay in memory, and the stores that it has opened. */
-function replayOf({ contents, objects }: Pick<Version, 'contents' | 'objects'>): { options: ReplayOptions; stores: RunStore[] } {
-    const fs = new SimulatedFileSystem();
-    const host = new RunHost({ fs, scheduler: AT_ONCE, jobs: 'none' });
-    const stores: RunStore[] = [];
-    const newStore = (): RunStore => {
-      fs.makeDirSync(`/${stores.length}`);
-      stores.push(new RunStore(host, `/${stores.length}`));
-      return assertDefined(stores.at(-1), 'the store was added');
-    };
-    const options: ReplayOptions = { target: frozenTarget(objects), contents, newStore };
+function replayOf({ contents, objects }: Pick<Version, 'contents' | 'objects'>): {
+  options: ReplayOptions;
+  stores: RunStore[];
+} {
+  const fs = new SimulatedFileSystem();
+  const host = new RunHost({ fs, scheduler: AT_ONCE, jobs: 'none' });
+  const stores: RunStore[] = [];
+  const newStore = (): RunStore => {
+    fs.makeDirSync(`/${stores.length}`);
+    stores.push(new RunStore(host, `/${stores.length}`));
+    return assertDefined(stores.at(-1), 'the store was added');
+  };
+  const options: ReplayOptions = { target: frozenTarget(objects), contents, newStore };
   return { options, stores };
 }

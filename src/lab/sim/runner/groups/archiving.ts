@@ -12,7 +12,7 @@ import type { Cluster } from '../../clients/mixed/cluster.js';
 import { Connection } from '../../clients/mixed/connection.js';
 import type { ArchivePlan } from '../../plan/plan.js';
 import { pick } from '../../plan/random.js';
-import { Violation } from '../../world/types.js';
+import { Violation, type Observer } from '../../world/types.js';
 import type { ClientsOptions } from './clients.js';
 
 /** A dead archiver's claim runs out, a stalled request ends, and every partition gets a snapshot. */
@@ -45,6 +45,10 @@ export class Archiving {
     this.moves = new MoveHistories(this.histories);
     this.#archivers = new Archivers(cluster, parts.world.time, plan);
     cluster.statistics.archive.worlds = 1;
+  }
+
+  get observers(): readonly Observer[] {
+    return [this.histories, this.deltas, this.moves];
   }
 
   start(): void {

@@ -61,7 +61,7 @@ export function mixedClients(parts: ClientsOptions, mixed: MixedPlan): Clients {
     );
   };
   return {
-    observers: [cluster.observer, ...(archiving === undefined ? [] : [archiving.histories, archiving.deltas, archiving.moves])],
+    observers: [cluster.observer, ...(archiving?.observers ?? [])],
     start() {
       archiving?.start();
       start();
