@@ -1,6 +1,7 @@
 import { spawn, spawnSync } from 'node:child_process';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { Redis } from 'ioredis';
 import type { Overview } from '../../../src/transfer/archive/cluster/overview.js';
 import { EXECUTABLE, kvorum, processesOf, type RunningSystem, type SystemSpec } from './systems.js';
 
@@ -43,3 +44,18 @@ export const archived: SystemSpec = {
     return { ...running, pids: [...running.pids, ...archiver.pids], stop };
   },
 };
+
+const PIPELINE = 500;
+
+export async function writeKeys(
+  port: number,
+  count: number,
+  pair: (at: number) => readonly [string, Buffer | string],
+): Promise<void> {
+  const redis = new Redis(port, '127.0.0.1');
+  for (let done = 0; done < count; done += PIPELINE)
+    await Promise.all(
+      Array.from({ length: Math.min(PIPELINE, count - done) }, (_, at) => redis.set(...pair(done + at))),
+    );
+  redis.disconnect();
+}

@@ -5,10 +5,9 @@ import { spawn } from 'node:child_process';
 import { randomBytes, randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { join } from 'node:path';
-import { Redis } from 'ioredis';
 import { checkUsage, numberArgument } from '../../arguments.js';
 import { print } from '../output.js';
-import { caughtUp, SMALL_HEAP, startArchiver } from './archived.js';
+import { caughtUp, SMALL_HEAP, startArchiver, writeKeys } from './archived.js';
 import { JobLoad } from './jobs.js';
 import { withSystem } from './selection.js';
 import { kvorum } from './systems.js';
@@ -19,20 +18,6 @@ const MIB = numberArgument('mib', 1024);
 const VALUE_BYTES = numberArgument('value-bytes', 1024);
 const MINUTES = numberArgument('minutes', 60);
 const LIGHT = { writes: 200 * 60 * MINUTES, jobs: 50 * 60 * MINUTES, keys: 5000, valueBytes: 256 } as const;
-const PIPELINE = 500;
-
-async function write(
-  port: number,
-  count: number,
-  pair: (at: number) => readonly [string, Buffer | string],
-): Promise<void> {
-  const redis = new Redis(port, '127.0.0.1');
-  for (let done = 0; done < count; done += PIPELINE)
-    await Promise.all(
-      Array.from({ length: Math.min(PIPELINE, count - done) }, (_, at) => redis.set(...pair(done + at))),
-    );
-  redis.disconnect();
-}
 
 async function secondsOf(...args: readonly string[]): Promise<string> {
   const startMs = performance.now();
@@ -46,10 +31,10 @@ async function secondsOf(...args: readonly string[]): Promise<string> {
 
 await withSystem(kvorum(1), async (running, folder) => {
   const target = join(folder, 'archive');
-  await write(running.port, (MIB * 1024 * 1024) / VALUE_BYTES, (at) => [`data:${at}`, randomBytes(VALUE_BYTES)]);
+  await writeKeys(running.port, (MIB * 1024 * 1024) / VALUE_BYTES, (at) => [`data:${at}`, randomBytes(VALUE_BYTES)]);
   const archiver = await startArchiver(target, running);
   const before = await caughtUp(target);
-  await write(running.port, LIGHT.writes, () => [
+  await writeKeys(running.port, LIGHT.writes, () => [
     `key:${randomInt(LIGHT.keys)}`,
     randomBytes(LIGHT.valueBytes / 2).toString('hex'),
   ]);

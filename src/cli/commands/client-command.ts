@@ -25,6 +25,8 @@ interface ClientOptions {
   readonly keyspace?: string;
   readonly timeout?: number;
   readonly session?: string;
+  /** No flag sets this: a command whose writes should stand out in an archive names itself. */
+  readonly clientName?: string;
 }
 
 const LEVELS = [
@@ -77,7 +79,7 @@ export function wantsJson(command: Command): boolean {
  * `inKeyspace` overrides --keyspace. Throws `usage` for an invalid address.
  */
 export function clientOf(command: Command, waitMs?: number, at?: string, inKeyspace?: string): KvorumClient {
-  const { keyspace: given, session, timeout = waitMs } = command.optsWithGlobals<ClientOptions>();
+  const { clientName, keyspace: given, session, timeout = waitMs } = command.optsWithGlobals<ClientOptions>();
   const keyspace = inKeyspace ?? given;
   const tls = tlsOf(command);
   const [first = '', ...others] = nodesOf(at ?? nodeOption(command), tls === null ? 'http' : 'https');
@@ -86,6 +88,7 @@ export function clientOf(command: Command, waitMs?: number, at?: string, inKeysp
     ...where,
     ...(tls !== null && { tls }),
     ...credentialsOf(command),
+    ...(clientName !== undefined && { name: clientName }),
     ...(keyspace === undefined ? {} : { keyspace }),
     ...(timeout === undefined ? {} : { timeoutMs: timeout }),
     ...(session === undefined ? {} : { session }),

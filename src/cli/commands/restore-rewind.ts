@@ -35,6 +35,7 @@ export async function runRewind(
   const progress = new ProgressLine();
   const printer = new KeyActionPrinter(wantsJson(command), progress);
   command.setOptionValue('keyspace', undefined); // The client would take the list for its own keyspace.
+  command.setOptionValue('clientName', 'kvorum-rewind');
   using client = clientOf(command, REQUEST_MS);
   let compared = 0;
   const options = {

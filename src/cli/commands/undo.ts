@@ -37,6 +37,7 @@ async function run(address: string, flags: UndoFlags, command: Command): Promise
   const [selection, isDryRun, progress] = [selectionOf(flags), flags.dryRun === true, new ProgressLine()];
   const printer = new KeyActionPrinter(wantsJson(command), progress);
   command.setOptionValue('keyspace', undefined); // The client would take the list for its own keyspace.
+  command.setOptionValue('clientName', 'kvorum-undo');
   using client = clientOf(command, REQUEST_MS);
   const options = { cluster: httpTarget(client), isDryRun, random: randomId, onKey: printer.onKey, warn: printer.warn };
   const undone = await withOpenArchive(address, progress, (open) => undo(selection, { ...open, ...options }));

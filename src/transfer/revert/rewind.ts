@@ -218,8 +218,9 @@ class RewindRun {
       throw error;
     }
     await map.flush();
-    const keyspaces: RewoundKeyspace[] = [];
-    for (const difference of differences) keyspaces.push(await this.#write(difference, closed.id));
+    const writes = differences.map((difference) => this.#write(difference, closed.id));
+    await Promise.allSettled(writes); // The temporary stores must outlive every reader.
+    const keyspaces = await Promise.all(writes);
     await cluster.rewind({ step: 'open', id: closed.id });
     return { keyspaces, abandonedMs: closed.abandonedMs, pauseMs: clock.monotonicMs() - startMs };
   }
