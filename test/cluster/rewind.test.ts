@@ -7,6 +7,7 @@ import { rewind } from '../../src/transfer/revert/rewind.js';
 import { choose } from '../../src/transfer/archive/cluster/archived-backup.js';
 import type { RevertTarget } from '../../src/transfer/revert/target.js';
 import { run } from '../cli/program.js';
+import { IS_LONG } from '../fixtures/effort.js';
 import { retryUntil, until } from '../fixtures/until.js';
 import { ArchivedCluster } from './archived-cluster.js';
 import { redisClientOf } from './calm-cluster.js';
@@ -98,6 +99,8 @@ t.test('restore --rewind', async (t) => {
       );
     await redis.flushall();
   });
+
+  if (!IS_LONG) return;
 
   await t.test('newer keys go, watches and caches learn of it, and the rewind can be rewound', async (t) => {
     const members = Array.from({ length: 30_000 }, (_, n) => `member ${n}`.padEnd(60));

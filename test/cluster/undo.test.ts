@@ -1,6 +1,7 @@
 import t from 'tap';
 import { connect } from '../../src/client/client.js';
 import { run, type Outcome } from '../cli/program.js';
+import { IS_LONG } from '../fixtures/effort.js';
 import { until } from '../fixtures/until.js';
 import { ArchivedCluster } from './archived-cluster.js';
 
@@ -84,6 +85,8 @@ t.test('undo and archive changes', async (t) => {
     t.strictSame(await good.lrange('large', 0, -1), members);
   });
 
+  if (!IS_LONG) return;
+
   await t.test('a flush is undone key by key', async (t) => {
     const feed = site.redis(t, 0, { db: 1 });
     await feed.pipeline().set('a', '1').hset('h', 'f', '1').set('begun', '1').exec();
@@ -120,11 +123,18 @@ t.test('undo and archive changes', async (t) => {
     const lines = changes.map(({ author, key, kind }: Record<string, any>) => {
       return `${key} ${kind} ${author.client ?? author.address.split(':')[0]}`;
     });
-    const ofPlace = (n: number): string[] => [`who:set${n} create app-${n}`, `who:script${n} create app-${n}`, `who:http${n} create web-${n}`];
+    const ofPlace = (n: number): string[] => [
+      `who:set${n} create app-${n}`,
+      `who:script${n} create app-${n}`,
+      `who:http${n} create web-${n}`,
+    ];
     const expected = ['who:brief create 127.0.0.1', 'who:brief expire expiry', ...[0, 1, 2].flatMap(ofPlace)];
     t.strictSame(lines.sort(), expected.sort());
     const rows = (await list('--summary', '--by', 'app-1'))['summary'] as { created: number }[];
-    t.equal(rows.reduce((sum, { created }) => sum + created, 0), 2);
+    t.equal(
+      rows.reduce((sum, { created }) => sum + created, 0),
+      2,
+    );
   });
 
   await t.test('an undo that cannot be right changes nothing', async (t) => {
