@@ -57,7 +57,7 @@ export class ArchivedCluster {
   }
 
   /** The options with which ioredis reaches the replica at `place`. */
-  connection(place: number): RedisOptions {
+  connection(place: number): { host: string; port: number } {
     return { host: '127.0.0.1', port: Number(this.cluster.nodes[place]?.endpoints.redis?.split(':').at(-1)) };
   }
 

@@ -61,10 +61,10 @@ t.test('restore --rewind', async (t) => {
 
     // Each audit finds the books of one history: never a part of the rewind.
     const [audits, unsound] = [new Set<boolean>(), [] as unknown[]];
-    let isOpen = true;
-    t.teardown(() => void (isOpen = false));
+    const closed = new AbortController();
+    t.teardown(() => closed.abort());
     const customers = (async () => {
-      while (isOpen) {
+      while (!closed.signal.aborted) {
         try {
           await order();
           await carts.hincrby('{1}cart', 'pears', 1);
@@ -80,9 +80,9 @@ t.test('restore --rewind', async (t) => {
     await until('orders after the flush', () => audits.has(false));
     await queue.add('receipt', -1, { delay: 3_600_000 });
     const rewound = await rewindTo(moment);
-    t.match(rewound, /^carts: 80 keys restored, 0 deleted$/m);
+    t.matchStrict(rewound, /^carts: 80 keys restored, 0 deleted$/m);
     await until('orders after the rewind', () => audits.has(true));
-    isOpen = false;
+    closed.abort();
     await customers;
     t.strictSame([unsound, [...errors].filter((error) => error !== 'LOADING')], [[], []]);
     t.ok(Number(await redis.get('{shop}next')) >= JOBS);
@@ -126,7 +126,7 @@ t.test('restore --rewind', async (t) => {
     await site.kvorum('keyspace', 'drop', 'late', '--yes');
     const abandoned = await contents('--keyspace', 'default');
     const plan = await rewindTo(moment, '--dry-run', '--keyspace', 'default');
-    t.match(plan, /default: 4 keys restored, 1 deleted\ndry run/);
+    t.matchStrict(plan, /default: 4 keys restored, 1 deleted\ndry run/);
     t.strictSame(await contents('--keyspace', 'default'), abandoned);
 
     using client = connect({ node: site.node });
@@ -136,12 +136,12 @@ t.test('restore --rewind', async (t) => {
     const watch = client.watch({ key: 'newer', state: true })[Symbol.asyncIterator]();
     await watch.next();
     const rewound = await rewindTo(moment);
-    t.match(rewound, /late: created, 1 keys restored/);
+    t.matchStrict(rewound, /late: created, 1 keys restored/);
     t.strictSame(await contents(), past);
     t.equal((await client.get('same'))?.revision, revision, 'only what differs is written');
-    t.match(await cached.reply(), /invalidate\r\n\*1\r\n\$7\r\nchanged/);
+    t.matchStrict(await cached.reply(), /invalidate\r\n\*1\r\n\$7\r\nchanged/);
     let change;
-    while (change === undefined) [change] = (await watch.next()).value.changes;
+    while (change === undefined) [change] = (await watch.next()).value?.changes ?? [];
     t.hasStrict(change, { key: 'newer', type: 'delete' });
     await watch.return?.();
 
@@ -165,7 +165,13 @@ t.test('restore --rewind', async (t) => {
       const [atMs, keyspaces, { tail }] = [Date.parse(moment), ['default'], open];
       await tail.reach(atMs, keyspaces, cluster, open);
       const { choices } = choose(tail.target, { contents: tail.contents, damage: [] }, { at: atMs, keyspaces }, true);
-      const given = { cluster, isDryRun: false, random: () => 1, onKey: () => undefined, warn: t.fail };
+      const given = {
+        cluster,
+        isDryRun: false,
+        random: () => 1,
+        onKey: () => undefined,
+        warn: (text: string) => void t.fail(text),
+      };
       return await rewind(
         { atMs, keyspaces, prefix: 'p:', choices },
         { ...open, ...given, create: async () => undefined },
@@ -180,7 +186,7 @@ t.test('restore --rewind', async (t) => {
     const advice = await retryUntil('the warning', async () => {
       const found = /kvorum (restore .*--rewind[^\n"]*?p:)/.exec((await site.kvorum('doctor')).stdout);
       if (found === null) throw new Error('none yet');
-      return found[1] as string;
+      return found[1];
     });
     await t.rejects(rewindTo(moment, '--keyspace', 'feed'), /unfinished/);
     await site.output(...advice.split(' '));
@@ -204,10 +210,10 @@ t.test('restore --rewind', async (t) => {
     const words =
       stdout
         .split('\n')
-        .find((each) => each.includes(`--at ${line.before}`))
+        .find((each) => each.includes(`--at ${line.before} --rewind`))
         ?.split('kvorum ')[1]
         ?.split(' ') ?? [];
-    t.match(await site.output(...words), /^default: /);
+    t.matchStrict(await site.output(...words), /^default: /);
     t.equal(await redis.get('kept'), '1');
   });
 });

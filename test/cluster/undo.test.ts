@@ -13,6 +13,11 @@ interface Action {
   readonly reason?: string;
 }
 
+interface Listing {
+  readonly changes: readonly { key: string; kind: string; author: { client: string | null; address: string | null } }[];
+  readonly summary: readonly { created: number }[];
+}
+
 function actionsOf({ stdout }: Outcome): readonly string[] {
   const actions = JSON.parse(stdout).keys as readonly Action[];
   return actions.map(({ action, key, reason }) => [key, action, reason].filter(Boolean).join(' ')).sort();
@@ -47,15 +52,15 @@ t.test('undo and archive changes', async (t) => {
     const plan = await undo(since, ...flags, '--dry-run');
     t.strictSame([plan.exit, actionsOf(plan).length, await good.get('price:1')], [0, 200, 'NaN']);
 
-    let isUndoing = true;
+    const ended = new AbortController();
     const writing = (async () => {
-      for (let n = 0; isUndoing; n++) {
+      for (let n = 0; !ended.signal.aborted; n++) {
         await good.set(`price:${100 + (n % 100)}`, `meanwhile ${n}`);
         wanted.set(`price:${100 + (n % 100)}`, `meanwhile ${n}`);
       }
     })();
     const undone = await undo(since, ...flags);
-    isUndoing = false;
+    ended.abort();
     await writing;
     t.hasStrict(JSON.parse(undone.stdout), { writes: 200, restored: 100, deleted: 100, unchanged: 0, kept: 0 });
     t.equal(undone.exit, 0);
@@ -107,7 +112,7 @@ t.test('undo and archive changes', async (t) => {
       await client.put(`who:http${place}`, '1');
     }
     await site.redis(t, 0).set('who:brief', '1', 'PX', 1);
-    const list = async (...flags: readonly string[]): Promise<Record<string, any>> =>
+    const list = async (...flags: readonly string[]): Promise<Listing> =>
       JSON.parse(
         (await run(['archive', 'changes', target, '--since', since, '--prefix', 'who:', '-o', 'json', ...flags]))
           .stdout,
@@ -116,12 +121,12 @@ t.test('undo and archive changes', async (t) => {
       'the expiry in the archive',
       async () => {
         const listed = await list();
-        return listed['changes'].length === 11 && listed;
+        return listed.changes.length === 11 && listed;
       },
       { timeoutMs: 120_000 },
     );
-    const lines = changes.map(({ author, key, kind }: Record<string, any>) => {
-      return `${key} ${kind} ${author.client ?? author.address.split(':')[0]}`;
+    const lines = changes.map(({ author, key, kind }) => {
+      return `${key} ${kind} ${author.client ?? author.address?.split(':')[0]}`;
     });
     const ofPlace = (n: number): string[] => [
       `who:set${n} create app-${n}`,
@@ -130,7 +135,7 @@ t.test('undo and archive changes', async (t) => {
     ];
     const expected = ['who:brief create 127.0.0.1', 'who:brief expire expiry', ...[0, 1, 2].flatMap(ofPlace)];
     t.strictSame(lines.sort(), expected.sort());
-    const rows = (await list('--summary', '--by', 'app-1'))['summary'] as { created: number }[];
+    const rows = (await list('--summary', '--by', 'app-1')).summary;
     t.equal(
       rows.reduce((sum, { created }) => sum + created, 0),
       2,
