@@ -18,6 +18,7 @@ import { RECONCILER_MUTANTS } from './catalogue/reconciler.js';
 import { FULL_SYNC_MUTANTS } from './catalogue/full-sync.js';
 import { MERGING_MUTANTS } from './catalogue/merging.js';
 import { ARCHIVE_MUTANTS } from './catalogue/archive.js';
+import { REVERT_MUTANTS } from './catalogue/revert.js';
 import { CALM_MUTANTS } from './catalogue/calm.js';
 import { MIXED_MUTANTS } from './catalogue/mixed.js';
 import { ORIGIN_MUTANTS } from './catalogue/origins.js';
@@ -57,6 +58,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...MIXED_MUTANTS,
   ...FLOOR_MUTANTS,
   ...ARCHIVE_MUTANTS,
+  ...REVERT_MUTANTS,
   ...UPGRADE_MUTANTS,
   ...REDIS_MUTANTS,
   ...LIGHT_MUTANTS,

@@ -243,3 +243,10 @@ export const LATE_JOINER: Plan = changing([['add-member', { ...ORDER, isDetached
   safetyMs: 500,
   knobs: { engineLimits: { appendEntries: 1, inflightMessages: 1 } },
 });
+
+/** A small archived cluster, in which an operator undoes and rewinds beside `actions`. */
+export function reverting(actions: readonly Action[], setting: Setting = {}): Plan {
+  const archive = { seed: 2, archivers: 1, keepMs: 600_000, reverts: true };
+  const mixed = { isCreated: false, partitions: 1, clocksAheadMs: [], clients: [], archive };
+  return directed(actions, { expected: 0, clients: 0, mixed, ...setting });
+}

@@ -57,6 +57,8 @@ export const CACHE_KEYSPACE = 'cache';
 export const SERVICES_KEYSPACE = 'services';
 /** The keyspace that the `import` client creates. */
 export const IMPORTED_KEYSPACE = 'imported';
+/** The keyspace that an archived world undoes and rewinds. */
+export const REVERTED_KEYSPACE = 'reverted';
 
 /** The replication factor of the keyspaces that clients create, if placed. Two copies do not survive a lost disk. */
 export function flushedCopiesOf({ knobs }: { readonly knobs: Pick<Knobs, 'repairs'> }): number {

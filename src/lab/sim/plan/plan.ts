@@ -98,6 +98,8 @@ export interface ArchivePlan {
   readonly seed: number;
   readonly archivers: number;
   readonly keepMs: number;
+  /** True if an operator undoes writes and rewinds a keyspace. */
+  readonly reverts?: boolean;
 }
 
 /** The writes to a merging keyspace. */

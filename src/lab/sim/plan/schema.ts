@@ -188,7 +188,10 @@ const MIXED = exact(
   {
     copies: { type: 'integer', minimum: 1, maximum: 7 },
     setupMs: MS,
-    archive: exact({ seed: SEED, archivers: { enum: [1, 2] }, keepMs: { ...MS, minimum: 1000 } }),
+    archive: exact(
+      { seed: SEED, archivers: { enum: [1, 2] }, keepMs: { ...MS, minimum: 1000 } },
+      { reverts: { type: 'boolean' } },
+    ),
     disasters: {
       type: 'array',
       items: exact({ kind: { enum: DISASTER_KINDS }, isInSplit: { type: 'boolean' }, seed: SEED }),

@@ -1,5 +1,6 @@
 import type { ClientStats } from '../clients/client.js';
 import { createArchiveStatistics, type ArchiveStatistics } from '../clients/archive/statistics.js';
+import { createRevertStatistics, type RevertStatistics } from '../clients/revert/statistics.js';
 import { createMixedStatistics, type MixedStatistics } from '../clients/mixed/statistics.js';
 import type { PlannedOrder } from '../plan/nemesis/stage.js';
 import { createClientStats } from '../clients/workload.js';
@@ -41,6 +42,7 @@ export interface Statistics {
   readonly semisync: SemisyncStatistics;
   readonly mixed: MixedStatistics;
   readonly archive: ArchiveStatistics;
+  readonly revert: RevertStatistics;
   readonly repair: RepairStatistics;
   readonly members: MemberStatistics;
   readonly calm: CalmStatistics;
@@ -217,6 +219,7 @@ export function createStatistics(): Statistics {
     },
     mixed: createMixedStatistics(),
     archive: createArchiveStatistics(),
+    revert: createRevertStatistics(),
     repair: {
       wipes: 0,
       returns: 0,

@@ -15,6 +15,9 @@ export const ROUNDING_MS = 3;
 /** A timestamp's lag is rounded up by less than this share. */
 const LAG_ERROR = 0.001;
 
+/** How an entry stands to a cluster time. */
+export type Order = 'before' | 'either' | 'after';
+
 /** An entry, and the state after it. */
 interface Step {
   readonly index: number;
@@ -167,6 +170,22 @@ export class PartitionHistories implements Observer {
   #isAfter({ appliedMs, invokedMs, stampMs }: Step, atMs: number): boolean {
     const invoked = invokedMs < 0 ? 0 : this.earliestSince(invokedMs);
     return Math.max(invoked, Math.min(stampMs, this.earliestSince(appliedMs))) - ROUNDING_MS > atMs;
+  }
+
+  orderOf(group: string, index: number, atMs: number): Order {
+    const step = this.#groups.get(group)?.get(index);
+    if (step?.isDated !== true) return 'either';
+    return this.#isBefore(step, atMs) ? 'before' : this.#isAfter(step, atMs) ? 'after' : 'either';
+  }
+
+  /** The groups that a keyspace has had. */
+  groupsOf(keyspace: string): readonly string[] {
+    return [...this.#groups.keys()].filter((group) => group.startsWith(`${keyspace}~`));
+  }
+
+  /** A cluster time that no applied entry of the keyspace is after. */
+  latestOf(keyspace: string): number {
+    return Math.max(0, ...this.groupsOf(keyspace).map((group) => this.#stepsOf(group).at(-1)?.latestMs ?? 0));
   }
 
   #stepsOf(group: string): readonly Step[] {

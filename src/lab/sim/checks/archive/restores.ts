@@ -1,6 +1,6 @@
 import { objectsOf } from '../../../../transfer/archive/blobs.js';
 import { recordsOf, type Contents, type Span } from '../../../../transfer/archive/contents.js';
-import { planAt, restorableSpans } from '../../../../transfer/archive/coverage.js';
+import { loggedSpans, planAt, restorableSpans } from '../../../../transfer/archive/coverage.js';
 import { SEGMENTS } from '../../../../transfer/archive/names.js';
 import { backupAt, replayChains, type ReplayOptions } from '../../../../transfer/archive/replay.js';
 import type { ReplayedPartition } from '../../../../transfer/archive/replayed-partition.js';
@@ -138,7 +138,8 @@ export class RestoreChecks {
   /** A time that was restorable stays so while it is in the window, and the last one always. */
   #checkKept(before: Contents, after: Contents): void {
     const { histories, keepMs } = this.#options;
-    const spans = restorableSpans(after);
+    // A rewind takes the times inside it back, since the archiver learns of them later.
+    const spans = loggedSpans(after);
     const lastMs = spans.at(-1)?.[1] ?? 0;
     if (lastMs > histories.latestMs + RIGHT_MS) throw new Violation('archive-restorable', `${lastMs} is in the future`);
     for (const [fromMs, toMs] of restorableSpans(before)) {

@@ -65,8 +65,7 @@ export class RemoteSource implements ArchiveSource {
       const step = await chunks.next();
       return step.done === true ? null : new Uint8Array(step.value);
     };
-    for (let chunk = await this.#ask(process, next); chunk !== null; chunk = await this.#ask(process, next))
-      yield chunk;
+    for (let chunk = await this.ask(process, next); chunk !== null; chunk = await this.ask(process, next)) yield chunk;
   }
 
   /** Tries each replica once. `poorness` ranks the answers that another replica may improve on, and is -1 for any other. */
@@ -83,7 +82,7 @@ export class RemoteSource implements ArchiveSource {
     const poor: T[] = [];
     for (const process of [...replicas.slice(first), ...replicas.slice(0, first)]) {
       try {
-        const value = await this.#ask(process, call);
+        const value = await this.ask(process, call);
         const rank = poorness(value);
         if (rank < 0) {
           this.#last.set(kind, replicas.indexOf(process));
@@ -99,7 +98,8 @@ export class RemoteSource implements ArchiveSource {
     throw failure;
   }
 
-  async #ask<T>(process: SimProcess, call: (source: ArchiveSource, peer: Peer) => Promise<T>): Promise<T> {
+  /** Sends one request. */
+  async ask<T>(process: SimProcess, call: (source: ArchiveSource, peer: Peer) => Promise<T>): Promise<T> {
     const { cluster, isCutOff, time } = this.#options;
     const outcome = await new Promise<Outcome<T> | { readonly type: 'lost' | 'refused' }>((resolve) => {
       const enter = (reply: (outcome: Outcome<T>) => void): boolean => {

@@ -80,7 +80,7 @@ export class ApiFrontend {
     const served = { history, historyText: historyText(lineageOf(keyspace).history) };
     const done = (outcome: Outcome): void => reply({ type: 'done', ...served, token: session.header(), ...outcome });
     const call = { keyspace, session, options: session.optionsFor(keyspace) ?? {}, done, fail };
-    if (request.type === 'write') write(call, request.command);
+    if (request.type === 'write') write(call, request);
     else if (request.type === 'query') query(call, request.call);
     else read(call, request);
   }
@@ -155,7 +155,10 @@ interface Call {
   readonly fail: (error: KvorumError) => void;
 }
 
-function write({ done, fail, keyspace, options, session }: Call, command: Command): void {
+function write(
+  { done, fail, keyspace, options, session }: Call,
+  { author, command }: Extract<MixedRequest, { type: 'write' }>,
+): void {
   const [key = ''] = keysOfCommand(command);
   const onResult = (_token: number, result: CommandResult): void => {
     session.observeWrite(keyspace, key, result);
@@ -168,7 +171,7 @@ function write({ done, fail, keyspace, options, session }: Call, command: Comman
   };
   keyspace.submit(
     forEngine(keyspace, command),
-    { onPut, onResult, onError: (_token, error) => fail(error) },
+    { author, onPut, onResult, onError: (_token, error) => fail(error) },
     0,
     options,
   );

@@ -1,3 +1,4 @@
+import type { Author } from '../../../../base/author.js';
 import type { KvorumError } from '../../../../base/errors/error.js';
 import type { LockRange } from '../../../../client/lock-context.js';
 import type { Reply } from '../../../../commands/index.js';
@@ -12,6 +13,7 @@ export type ReadLevel = 'local' | 'strong';
 export interface WriteTraits {
   /** The keys that the command's calls are known to have changed; by default all of their keys. */
   readonly changes?: ((result: CommandResult, history: HistoryId) => readonly string[]) | undefined;
+  readonly author?: Author;
   /** The value of X-Kvorum-History. */
   readonly histories?: string | undefined;
 }

@@ -14,6 +14,7 @@ import type { ArchivePlan } from '../../plan/plan.js';
 import { pick } from '../../plan/random.js';
 import { Violation, type Observer } from '../../world/types.js';
 import type { ClientsOptions } from './clients.js';
+import { Reverting } from './reverting.js';
 
 /** A dead archiver's claim runs out, a stalled request ends, and every partition gets a snapshot. */
 const CATCH_UP_MS = CLAIM_MS + 10_000;
@@ -30,6 +31,7 @@ export class Archiving {
   readonly #cluster: Cluster;
   readonly #plan: ArchivePlan;
   readonly #archivers: Archivers;
+  readonly #reverting: Reverting | undefined;
   /** The cluster time at which the faults ended. */
   #healedMs = 0;
 
@@ -44,15 +46,17 @@ export class Archiving {
     this.deltas = new DeltaHistories(this.histories, () => cluster.nowMs, parts.plan.mixed?.partitions ?? 1);
     this.moves = new MoveHistories(this.histories);
     this.#archivers = new Archivers(cluster, parts.world.time, plan);
+    if (plan.reverts === true) this.#reverting = new Reverting(parts, cluster, this.histories, this.#archivers.bucket);
     cluster.statistics.archive.worlds = 1;
   }
 
   get observers(): readonly Observer[] {
-    return [this.histories, this.deltas, this.moves];
+    return [this.histories, this.deltas, this.moves, ...(this.#reverting?.observers ?? [])];
   }
 
   start(): void {
     this.#archivers.start();
+    this.#reverting?.start();
   }
 
   heal(): void {
@@ -62,6 +66,7 @@ export class Archiving {
   /** Requires that the archive of a healed cluster catches up, and then has no gap. Throws Violation. */
   async catchUp(): Promise<void> {
     const [cluster, { run }] = [this.#cluster, this.#parts];
+    await this.#reverting?.finish();
     await run(this.#archivers.healedMs, () => false);
     const [fromMs] = await this.#awaitPresent();
     const prng = createPrng(this.#plan.seed).fork('calm');

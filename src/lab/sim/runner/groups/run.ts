@@ -16,6 +16,7 @@ import {
   FLUSHED_KEYSPACE,
   flushedCopiesOf,
   IMPORTED_KEYSPACE,
+  REVERTED_KEYSPACE,
   SERVICES_KEYSPACE,
 } from '../../plan/mixed-clients.js';
 import { HEALED_DISK, HEALED_LINKS } from '../../plan/healed.js';
@@ -227,13 +228,13 @@ function shapeOf({ mixed, placed }: Plan): KeyspaceShape {
 
 /** The other keyspaces that use the world's engine. */
 function otherShapesOf(shape: KeyspaceShape, plan: Plan): readonly KeyspaceShape[] {
-  const created = [FLUSHED_KEYSPACE, CACHE_KEYSPACE, IMPORTED_KEYSPACE, SERVICES_KEYSPACE].map((name) =>
-    createdShapeOf(name, shape, plan),
+  const created = [FLUSHED_KEYSPACE, CACHE_KEYSPACE, IMPORTED_KEYSPACE, SERVICES_KEYSPACE, REVERTED_KEYSPACE].map(
+    (name) => createdShapeOf(name, shape, plan),
   );
   return plan.engine === 'semisync' ? [...created, LATE_SHAPE] : created;
 }
 
-/** A keyspace that the `flush`, `cache`, `import` or `services` client creates. */
+/** A keyspace that a client creates. */
 function createdShapeOf(name: string, { copies }: KeyspaceShape, plan: Plan): KeyspaceShape {
   return {
     name,

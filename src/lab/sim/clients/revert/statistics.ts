@@ -1,0 +1,26 @@
+export function createRevertStatistics() {
+  return {
+    /** The commands that have ended without an error, and those among them before the faults ended. */
+    undos: 0,
+    rewinds: 0,
+    amidFaults: 0,
+    /** The commands that were killed, that stood still while their repetition ran, and that ended with an error. */
+    commandsKilled: 0,
+    commandsStalled: 0,
+    commandsFailed: 0,
+    /** The rewinds that have finished one that had begun to write. */
+    takeovers: 0,
+    /** The keys that an undo has taken back or rightly kept, and the writes of another author while it ran. */
+    keysUndone: 0,
+    keysKept: 0,
+    racingWrites: 0,
+    keysRewound: 0,
+    /** The hash tags whose keys were compared with their past after a rewind. */
+    lanesCompared: 0,
+    /** The requests of clients that a closed keyspace has refused. */
+    requestsRefused: 0,
+  };
+}
+
+/** Counters of the worlds with undos and rewinds. */
+export type RevertStatistics = ReturnType<typeof createRevertStatistics>;
