@@ -13,7 +13,7 @@ import type { CopiedKey } from '../../replica/group-admin.js';
 import { copiedKey } from '../../replica/groups/common/state-copy.js';
 
 /** The moves that a partition remembers, and the memory for the values of those that it has finished. */
-const KEPT = { moves: 10_000, valueBytes: 4 * 1024 * 1024, elementBytes: 64 } as const;
+const KEPT = { moves: 10_000, valueBytes: 4 * 1024 * 1024 } as const;
 
 /** A record is named by the id of its move, and a hash tag (`stagingKey`). */
 const RECORD_NAME = /^move:[0-9a-z]+\{[^}]*\}/;
@@ -110,7 +110,7 @@ export class MoveHistory {
     if ('chunks' in value) {
       const chunks: CollectionChunk[] = [];
       for (const chunk of value.chunks()) {
-        bytes += chunk.elements.reduce((sum, element) => sum + bytesOf(element), 0);
+        bytes += chunk.elements.length;
         if (bytes > KEPT.valueBytes) return;
         chunks.push(chunk);
       }
@@ -124,10 +124,4 @@ export class MoveHistory {
       this.#valueBytes -= kept.bytes;
     }
   }
-}
-
-function bytesOf(part: unknown): number {
-  if (part instanceof Uint8Array) return part.length;
-  const inner: readonly unknown[] = typeof part === 'object' && part !== null ? Object.values(part) : [];
-  return inner.reduce<number>((sum, each) => sum + bytesOf(each), inner.length > 0 ? KEPT.elementBytes : 0);
 }

@@ -156,4 +156,3 @@ export class Archived {
     return writes;
   }
 }
-

@@ -1,4 +1,5 @@
 import t from 'tap';
+import { elementsOf } from '../../../../src/kv/collections/chunk.js';
 import { settleMoves } from '../../../../src/transfer/archive/moves.js';
 import { Archived } from './archived-redis.js';
 
@@ -21,7 +22,7 @@ t.test('a moved collection has one place, however far each side is replayed', as
       const decided = settled.get(partition.place.keyspace)?.get('fans');
       const value = decided === undefined ? partition.read('fans') : decided;
       if (value === null || !('chunks' in value)) return [];
-      return `${partition.place.keyspace} ${[...value.chunks()].flatMap(({ elements }) => elements).length}`;
+      return `${partition.place.keyspace} ${[...value.chunks()].flatMap(elementsOf).length}`;
     });
     return places.join();
   };

@@ -3,6 +3,7 @@ import { partitionOf } from '../../../../base/hash-slot.js';
 import type { OriginBatch } from '../../../../engines/leaderless/types.js';
 import { DottedKv } from '../../../../kv/dotted/index.js';
 import { NO_RECORDS } from '../../../../kv/merged/scratch.js';
+import { elementsOf } from '../../../../kv/collections/chunk.js';
 import { collectionOf } from '../../../../kv/collections/open-collection.js';
 import type { CopiedKey } from '../../../../replica/group-admin.js';
 import { isLeaderless } from '../../../../replica/groups/any-member.js';
@@ -35,7 +36,7 @@ interface Group {
 function textOf(value: CopiedKey | null): string {
   if (value === null) return 'absent';
   const shown = (part: unknown): unknown => (part instanceof Uint8Array ? Buffer.from(part).toString('latin1') : part);
-  const elements = 'chunks' in value ? [...value.chunks()].flatMap((chunk) => chunk.elements) : [];
+  const elements = 'chunks' in value ? [...value.chunks()].flatMap(elementsOf) : [];
   const values = 'values' in value ? value.values.map(({ end, source, start }) => [source.subarray(start, end)]) : [];
   const parts: string[] = [...elements, ...values].map((each) => JSON.stringify(Object.values(each).map(shown)));
   // Members agree on the elements of a collection, but not on their order.
