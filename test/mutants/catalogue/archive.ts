@@ -163,7 +163,7 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     plan: DELTAS,
     by: ['restore-complete'],
     edits: [
-      edit('replica/groups/leaderless/delta-reader', 'bounded.readAfterAlive(sinceMs, WAIT_MS, waiter)', 'resolve()'),
+      edit('replica/groups/leaderless/delta-reader', 'readAfterAlive(sinceMs,', 'readAfterAlive(-Infinity,'),
       edit('replica/groups/leaderless/delta-reader', 'Math.min(askedMs, bounded.freshness.sinceMs(heard))', 'askedMs'),
       edit('transfer/archive/unheard', 'page.unheard.length > 0', 'false'),
     ],
