@@ -10,7 +10,7 @@ const CLOSE = {
   keyspaces: ['x', 'y'],
   prefix: 'p:',
 } as const;
-const SUPERSEDED = { code: 'rewind_superseded' };
+const SUPERSEDED = { code: /^rewind_superseded$/ };
 const closed = rewindAfter(null, CLOSE, 100);
 const writing = rewindAfter(closed, { step: 'write', id: closed.id, abandonedMs: 110 }, 120);
 
