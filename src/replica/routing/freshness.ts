@@ -10,6 +10,7 @@ export const POLL_TIMEOUT_MS = 2500;
 
 /** Proves by read barriers that the local member of a group applies the writes that are acknowledged anywhere. */
 export class Freshness implements ReadWaiter {
+  readonly passesRewind = true;
   readonly repeatsItself = true;
   readonly #group: Keyspace;
   readonly #clock: Clock;

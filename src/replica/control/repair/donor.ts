@@ -159,6 +159,6 @@ function confirm(member: OrderedGroupMember, requester: ReplicaId, onFailed: () 
     return () => member.core?.isConfirmedWithout(requester, round) === true;
   }
   let isConfirmed = false;
-  member.reads.read({ onReadable: () => (isConfirmed = true), onError: onFailed }, 0, false);
+  member.reads.read({ passesRewind: true, onReadable: () => (isConfirmed = true), onError: onFailed }, 0, false);
   return () => isConfirmed;
 }

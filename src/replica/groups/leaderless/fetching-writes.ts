@@ -60,7 +60,8 @@ export class FetchingWrites {
       if (needsFetch(waiting)) waiting.error = error;
       onReadable();
     };
-    for (const probe of probes) this.#options.fetch(readLevel, probe, { onReadable, onError });
+    // The writes of a rewind fetch too. Those of clients are refused when they leave the queue.
+    for (const probe of probes) this.#options.fetch(readLevel, probe, { passesRewind: true, onReadable, onError });
   }
 
   /** Passes on the first writes that need not wait any longer. Also called at each tick, since members may have failed. */

@@ -1,5 +1,5 @@
 import type { Term } from '../../../base/brand.js';
-import type { KvorumError } from '../../../base/errors/error.js';
+import { KvorumError } from '../../../base/errors/error.js';
 import type { KeyString, KvReader } from '../../../kv/types.js';
 import type { Keyspace, ReadWaiter } from '../../router.js';
 import { MergedReader } from './merged-reader.js';
@@ -47,9 +47,12 @@ export class GatheredRead implements ReadWaiter {
     this.#ended = true;
     const readers = new Map<number, KvReader>();
     for (const [number, sent] of this.#sent) {
-      const current = sent instanceof PartialReader ? sent : (this.#partitions.get(number)?.reader ?? null);
+      const current: KvReader | null =
+        sent instanceof PartialReader ? sent : (this.#partitions.get(number)?.reader ?? null);
       // The member has answered earlier, and its store may be closed by now. Routing repeats the read.
       if (current === null) return this.#waiter.onError(this.#token, new UnderRepair());
+      // A rewind may have closed the partition since its answer.
+      if (current.isRewinding === true) return this.#waiter.onError(this.#token, new KvorumError('rewinding'));
       readers.set(number, current);
     }
     this.#waiter.onReadable(this.#token, new MergedReader(readers, this.#partitionOf, this.#epochs));

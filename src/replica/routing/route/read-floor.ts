@@ -65,11 +65,14 @@ export function isFetched(reader: KvReader): boolean {
   return reader instanceof MergedReader ? partsOf(reader).some(isFetched) : reader instanceof PartialReader;
 }
 
-/** Whether a reader of an earlier turn is still valid: each local partition is that of a serving member. `key` is one of its keys. */
+/**
+ * Whether a reader of an earlier turn is still valid: each local partition is that of a serving member, and no rewind has
+ * closed it since. `key` is one of its keys.
+ */
 export function isStillValid(keyspace: Keyspace, reader: KvReader, key: KeyString | undefined): boolean {
   const { partitions } = keyspace;
   const isOf = (group: Keyspace | undefined, part: KvReader): boolean =>
-    part instanceof PartialReader || group?.reader === part;
+    part instanceof PartialReader || (group?.reader === part && part.isRewinding !== true);
   if (partitions === undefined) return isOf(keyspace, reader);
   const { groups } = partitions;
   if (reader instanceof MergedReader) return [...reader.parts].every(([at, part]) => isOf(groups[at], part));

@@ -64,6 +64,14 @@ t.test('a local answer waits for the earlier reads, and is served from the state
   t.strictSame([log, order.holdsWrites], [['0 sees 2', '1 sees 2'], false]);
 });
 
+t.test('a local answer that has waited is repeated if a rewind has closed its partition meanwhile', async (t) => {
+  const { answer, fetch, local, log } = pipeline(GET, GET);
+  answer(1);
+  Object.assign(local, { isRewinding: true });
+  fetch(0, 'n2', 1);
+  t.strictSame(log, ['0 sees 1', '1 repeated']);
+});
+
 t.test('the answers that one holder gives in order are served at once', async (t) => {
   const { fetch, log } = pipeline(GET, GET);
   fetch(0, 'n2', 4);

@@ -6,6 +6,7 @@ import { fresh } from '../../kv/support.js';
 for (const [change, expected] of [
   [{}, 'served'],
   [{ reader: null }, 'repeated'],
+  [{ reader: { isRewinding: true } }, 'rewinding'],
 ] as const) {
   t.test(`a read is ${expected} after ${JSON.stringify(change)} at a partition that has answered`, async (t) => {
     const [early, late] = [{ reader: fresh().reader }, { reader: fresh().reader }];
