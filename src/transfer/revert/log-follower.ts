@@ -112,11 +112,19 @@ export class LogFollower {
       const earlier = wanted.slice(0, at).filter((each) => overlap(each, chain));
       const isOver = ({ cursor, end, id }: Chain): boolean =>
         this.#ended.has(id) || (end !== null && this.#tracks.get(id)?.partition.index === cursor.index);
-      if (!earlier.every(isOver)) continue;
+      if (!earlier.every(isOver) || this.#awaitsSiblings(chain, wanted)) continue;
       for (const { id } of earlier) await this.#end(id);
       const renewed = earlier.at(-1);
       await this.#open(chain, renewed?.end === 'renewed' ? this.#ended.get(renewed.id) : undefined);
     }
+  }
+
+  /** A follower of the present keeps the partitions of a split until the archive has all their children, whose keys would seem absent. */
+  #awaitsSiblings({ place: { keyspace, partitions } }: Chain, wanted: readonly Chain[]): boolean {
+    const places = wanted.flatMap(({ place }) => (place.keyspace === keyspace ? place : []));
+    const children = new Set(places.flatMap((place) => (place.partitions === partitions ? place.partition : [])));
+    const isLastSplit = places[0]?.partitions !== partitions && places.at(-1)?.partitions === partitions;
+    return this.#options.toMs === Infinity && isLastSplit && children.size < partitions;
   }
 
   async #end(id: string): Promise<void> {

@@ -17,6 +17,8 @@ import { openArchive, readSegment } from '../../../../src/transfer/archive/segme
 import { DOUBTFUL_BREAKS, type ArchiveSource } from '../../../../src/transfer/archive/source.js';
 import { neededObjects } from '../../../../src/transfer/archive/survey.js';
 import type { ArchiveTarget } from '../../../../src/transfer/archive/target.js';
+import { ArchiveTail } from '../../../../src/transfer/revert/archive-tail.js';
+import { LogFollower } from '../../../../src/transfer/revert/log-follower.js';
 import { KvorumError } from '../../../../src/base/errors/error.js';
 import { commandOf } from '../../../../src/api/resp/across/move-side.js';
 import { frozenTarget } from '../../../../src/lab/sim/clients/archive/target.js';
@@ -237,6 +239,36 @@ for (const engine of ['raft', 'semisync', 'lww']) {
     t.strictSame(archived.notices, ['archiving cluster local to s3://simulated/archive, keeping 7d']);
   });
 }
+
+t.test('a follower of the present leaves the partitions of a split only for all their children', async (t) => {
+  const archived = await Archived.start(t);
+  const { cluster, objects, router } = archived;
+  await router.system!.create('shop', { partitions: 2 });
+  await archived.put('shop');
+  const fromMs = await archived.between();
+  await archived.caughtUp();
+  const present = async (contents: Contents): Promise<readonly string[]> => {
+    const fs = new SimulatedFileSystem();
+    const host = new RunHost({ fs, scheduler: cluster.time.scheduler, jobs: 'none' });
+    let stores = 0;
+    const newStore = (): RunStore => (fs.makeDirSync(`/${++stores}`), new RunStore(host, `/${stores}`));
+    const [tail, scratch] = [new ArchiveTail(frozenTarget(objects), contents), { newStore, discard: async () => {} }];
+    const follower = new LogFollower({ tail, scratch, keyspaces: ['shop'], fromMs, toMs: Infinity });
+    for await (const { payload, track } of follower.batches()) track.partition.apply(payload);
+    return follower
+      .partitionsOf('shop')
+      .map(({ place }) => `${place.partition} of ${place.partitions}`)
+      .sort();
+  };
+  archived.failing = 'shop/3';
+  await router.system!.split('shop');
+  await cluster.sleep(2000);
+  const partial = (await archived.contents())!;
+  t.equal(recordsOf(partial, 'chain').filter(({ place }) => place.partitions === 4).length, 3);
+  t.strictSame(await present(partial), ['0 of 2', '1 of 2']);
+  archived.failing = '';
+  t.strictSame(await present(await archived.caughtUp()), ['0 of 4', '1 of 4', '2 of 4', '3 of 4']);
+});
 
 for (const before of [null, 'raft', 'lww']) {
   t.test(
