@@ -185,6 +185,29 @@ function privateRecords(log: Recorder): void {
   run('FLUSHDB');
 }
 
+/** The conditions of an undo, and the requests that a rewind's fence refuses and admits. */
+function reverts(log: Recorder): void {
+  const run = (lines: string): unknown => log.entry(log.command(callsOf(lines).map(callOf)));
+  const put = { op: 'put', key: 'a', value: latin1ToBytes('plain') } as const;
+  run(`SET s 1; RPUSH a ${'v'.repeat(5000)}`);
+  const chunk = assertDefined(log.build.readChunkOf(log.reply(log.build.readChunkCall('a', null))), 'the list exists');
+  const loadOf = (index: number) => ({
+    ...log.build.loadCall({ key: 'b', staging: 'staging', id: 7, replaces: true }, { ...chunk, index }),
+    name: 'revert.load',
+  });
+  for (const revision of [7, 1]) run(`revert.check s ${revision}; revert.check t 0; revert.put s 2 0; DEL t`);
+  run(`revert.put s 3 5; revert.put t 3 ${START_MS + 60_000}`);
+  for (const index of [1, 0]) log.entry(log.command([loadOf(index)]));
+  run('rewind.close group:rewind 5');
+  log.entry({ operations: [put] }, { operations: [{ ...put, ttlMs: 9000 }] }, log.command([callOf(['INCR', 'n'])]));
+  for (const id of [4, 5]) run(`rewind.hold a ${id}; DEL a`);
+  for (const step of ['open group:rewind 4', 'open group:rewind 5', 'close group:rewind 5']) {
+    run(`rewind.${step}`);
+    run('INCR n');
+  }
+  run('rewind.hold b 5; DEL b');
+}
+
 /** Hashes whose sizes differ by one byte, on both sides of the packing bound. */
 function packingBound(log: Recorder): void {
   log.multi(...times(64, (at) => ['HSET', `h${at}`, 'f', 'v'.repeat(4050 + at)]));
@@ -284,6 +307,7 @@ export const SCENARIOS: readonly Scenario[] = [
   { name: 'lock marks', levels: [5, Infinity], record: lockMarks },
   { name: 'private records', levels: [5, Infinity], record: privateRecords },
   { name: 'leases', levels: [7, Infinity], record: leases },
+  { name: 'undo and rewind', levels: [9, Infinity], record: reverts },
   { name: 'size limits', levels: [1, 2], record: sizeLimits },
   { name: 'the work budget', levels: [1, 2], record: workBudget },
   { name: 'the staging budget', levels: [1, 2], record: stagingBudget },

@@ -2,6 +2,7 @@ import t from 'tap';
 import { unreachable } from '../../../src/base/assert.js';
 import type { OriginId } from '../../../src/base/brand.js';
 import { LIMITS } from '../../../src/base/limits.js';
+import { AuthorReader } from '../../../src/kv/batch-authors.js';
 import {
   BatchBuilder,
   decodeBatch,
@@ -170,6 +171,31 @@ t.test('we read what the generated code writes', async (t) => {
     fc.property(fc.array(anyCommand.filter(isExact), { minLength: 1, maxLength: 5 }), (commands) => {
       const payload = Uint8Array.from(Batch.encode({ commands: commands.map(generated) }).finish());
       equal(plain(decoded(payload)), plain(commands));
+    }),
+  );
+  t.pass('for all samples');
+});
+
+t.test('the authors of a batch are its field `authors` for the generated code, in both directions', async (t) => {
+  const authored = fc.tuple(anyCommand.filter(isExact), fc.constantFrom(undefined, '\na\n', 'u\n\n[::1]:1'));
+  fc.assert(
+    fc.property(fc.array(authored, { minLength: 1, maxLength: 8 }), (pairs) => {
+      const builder = new BatchBuilder();
+      for (const [command, author] of pairs) {
+        builder.addCommand(command);
+        builder.addAuthor(author);
+      }
+      builder.endAuthors();
+      const { authors } = Batch.decode(builder.take());
+      const payload = Uint8Array.from(
+        Batch.encode({ commands: pairs.map(([each]) => generated(each)), authors }).finish(),
+      );
+      const reader = new AuthorReader(payload);
+      equal(plain(decoded(payload)), plain(pairs.map(([command]) => command)));
+      equal(
+        pairs.map(() => reader.next()),
+        pairs.map(([, author]) => author),
+      );
     }),
   );
   t.pass('for all samples');
