@@ -2,7 +2,7 @@
 import t from 'tap';
 import { runPlan } from '../../src/lab/sim/run.js';
 import { IS_LONG } from '../fixtures/effort.js';
-import { reverting, semisyncReading, type Action } from '../mutants/directed.js';
+import { LEADERLESS, reverting, semisyncReading, type Action } from '../mutants/directed.js';
 
 const ACTIONS: readonly Action[] = [
   ['transfer', { to: 'anybody' }],
@@ -16,6 +16,15 @@ for (const engine of IS_LONG ? (['raft', 'semisync'] as const) : (['raft'] as co
     );
     t.strictSame(violation, null);
     for (const name of ['undos', 'keysUndone', 'rewinds', 'lanesCompared', 'requestsRefused'] as const)
+      t.ok(statistics.revert[name] > 0, `${name}: ${statistics.revert[name]}`);
+  });
+}
+
+if (IS_LONG) {
+  t.test('lww: a rewind leaves every copy with the keys of its time', async (t) => {
+    const { statistics, violation } = await runPlan(reverting(ACTIONS, LEADERLESS));
+    t.strictSame(violation, null);
+    for (const name of ['rewinds', 'lanesCompared', 'requestsRefused'] as const)
       t.ok(statistics.revert[name] > 0, `${name}: ${statistics.revert[name]}`);
   });
 }

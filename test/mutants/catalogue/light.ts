@@ -101,7 +101,7 @@ export const LIGHT_MUTANTS: readonly Mutant[] = [
     edits: [
       {
         file: 'src/state-machine/state-machine.js',
-        find: 'state.closed === 0 ? reader.soleCall',
+        find: 'state.closed === 0 && !state.isRewinding ? reader.soleCall',
         replace: 'true ? reader.soleCall',
       },
     ],

@@ -2,6 +2,7 @@ import { reverting } from '../directed.js';
 import { edit, type Mutant } from '../mutant.js';
 
 const plan = reverting([['transfer', { to: 'anybody' }]]);
+const CLOSED_TEST = 'test/unit/replica/control/metadata/rewinds.test.ts';
 
 export const REVERT_MUTANTS: readonly Mutant[] = [
   {
@@ -65,5 +66,26 @@ export const REVERT_MUTANTS: readonly Mutant[] = [
       edit('commands/revert-calls', '!state.isClosed || state.id !== Number(stringOf(given))', 'false'),
       edit('api/revert-writes', 'id > rewindId ||', 'false &&'),
     ],
+  },
+  {
+    name: 'rewind-blocks-rebuild',
+    title: 'a closed group refuses the barrier with which its leader admits a rebuilt member',
+    rule: 'none',
+    test: CLOSED_TEST,
+    edits: [edit('replica/control/repair/donor', 'passesRewind: true, ', '')],
+  },
+  {
+    name: 'rewind-blocks-own-fetch',
+    title: 'a closed leaderless group refuses the fetch before a write of its rewind',
+    rule: 'none',
+    test: CLOSED_TEST,
+    edits: [edit('replica/groups/leaderless/fetching-writes', 'passesRewind: true, ', '')],
+  },
+  {
+    name: 'split-followed-in-part',
+    title: 'an undo or a rewind takes the first children of a split for the whole keyspace',
+    rule: 'none',
+    test: 'test/unit/transfer/archive/continuity.test.ts',
+    edits: [edit('transfer/revert/log-follower', ' || this.#awaitsSiblings(chain, wanted)', '')],
   },
 ];

@@ -11,6 +11,7 @@ import { copiedKey } from '../../../../replica/groups/common/state-copy.js';
 import type { ReplayedPartition } from '../../../../transfer/archive/replayed-partition.js';
 import { partitionOfGroup } from '../../world/group-names.js';
 import { Violation, type Observer, type SimProcess } from '../../world/types.js';
+import { REVERTED_SHAPE } from '../revert/values.js';
 import { precedesSplit, ROUNDING_MS, type PartitionHistories } from './histories.js';
 
 /** A batch of a leaderless group. The cluster times are upper bounds, as `PartitionHistories.latestMs` is. */
@@ -95,8 +96,9 @@ export class DeltaHistories implements Observer {
 
   /** The partition's group, and those from which splits have made it. */
   #lineOf({ chain: { cursor, place } }: ReplayedPartition): readonly Group[] {
+    const first = place.keyspace === REVERTED_SHAPE.name ? REVERTED_SHAPE.partitions : this.#partitions;
     const isAncestor = (name: string): boolean => {
-      const [, partitions = this.#partitions, partition] = /(?:x(\d+))?\/(\d+)$/.exec(name) ?? [];
+      const [, partitions = first, partition] = /(?:x(\d+))?\/(\d+)$/.exec(name) ?? [];
       const inherited = Math.floor((place.partition * Number(partitions)) / place.partitions);
       return precedesSplit(name, cursor.group) && Number(partition) === inherited;
     };

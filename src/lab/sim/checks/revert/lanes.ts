@@ -6,15 +6,13 @@ import type { Rewind } from '../../../../replica/system-control.js';
 import { REVERTED_KEYSPACE } from '../../plan/mixed-clients.js';
 import { unlessDamaged } from '../../world/damaged-reads.js';
 import { partitionNamed, partitionOfGroup } from '../../world/group-names.js';
-import type { Observer, SimProcess } from '../../world/types.js';
+import type { SimProcess } from '../../world/types.js';
 import type { PartitionHistories } from '../archive/histories.js';
 import { Lane, type LaneState } from './lane.js';
-import { itemsIn, LANES, textIn } from './values.js';
-
-const SHAPE = { name: REVERTED_KEYSPACE, isCreated: true, partitions: 2 };
+import { itemsIn, LANES, REVERTED_SHAPE, textIn, type RewindModel } from './values.js';
 
 /** Records the committed states of the reverted keyspace, if it has leaders, from the first replica that applies each entry. */
-export class Lanes implements Observer {
+export class Lanes implements RewindModel {
   /** True once the first replica to apply an entry had a damaged copy. Nothing is judged from then on. */
   hasMissed = false;
   readonly #histories: PartitionHistories;
@@ -34,6 +32,14 @@ export class Lanes implements Observer {
     return this.#lanes.get(tag) as Lane;
   }
 
+  get compared(): number {
+    return LANES.reduce((sum, tag) => sum + this.of(tag).compared, 0);
+  }
+
+  checkRead(tag: string, read: ReadonlyMap<string, string | null>): void {
+    if (!this.hasMissed) this.of(tag).checkRead(read);
+  }
+
   onTurn({ served }: SimProcess): void {
     const rewind = served?.router.system?.rewind ?? null;
     if (rewind === null) return;
@@ -44,7 +50,7 @@ export class Lanes implements Observer {
   onApplied(process: SimProcess, log: GroupId, { index }: Entry): void {
     if (this.hasMissed || !log.startsWith(REVERTED_KEYSPACE)) return;
     const [group, member] = [sharedGroupId(log), process.memberOf(partitionOfGroup(log))];
-    const [place, applied] = [partitionNamed(SHAPE, group), this.#applied.get(group)];
+    const [place, applied] = [partitionNamed(REVERTED_SHAPE, group), this.#applied.get(group)];
     if (place === null || member === null || index <= (applied?.index ?? 0)) return;
     const reader: KvReader = member.reader;
     const { isRewinding: isClosed = false, revision, rewindId = 0 } = reader;

@@ -6,6 +6,10 @@ import type { CallRequest, CollectionType, Item, KvReader } from '../../../../kv
 import { runReadCall } from '../../../../replica/routing/read-call.js';
 import { COLLECTION_CALLS, elementsIn, nameOf, type Words } from '../../clients/collection-calls.js';
 import { callsOf } from '../../clients/transactions/requests.js';
+import { REVERTED_KEYSPACE } from '../../plan/mixed-clients.js';
+import type { Observer } from '../../world/types.js';
+
+export const REVERTED_SHAPE = { name: REVERTED_KEYSPACE, isCreated: true, partitions: 2 };
 
 /** One hash tag for each of four partitions, the most that the keyspace has. */
 export const LANES: readonly string[] = ['{3}', '{2}', '{1}', '{0}'];
@@ -15,6 +19,14 @@ export const FLEETING = 'fleeting';
 
 /** The keys of one hash tag, each with its text. */
 export type Values = ReadonlyMap<string, string>;
+
+/** Checks the rewinds of the keyspace while it observes the replicas. Each method may throw Violation. */
+export interface RewindModel extends Observer {
+  /** The hash tags whose keys were compared with their past. */
+  readonly compared: number;
+  /** Checks the strings of one hash tag that one request has read, which was sent at the true time `sentMs`. */
+  checkRead(tag: string, read: ReadonlyMap<string, string | null>, sentMs: number): void;
+}
 
 const CALL_LIMITS = { keyBytes: LIMITS.keyBytesCeiling, valueBytes: LIMITS.valueBytesCeiling };
 

@@ -2,6 +2,7 @@ import { authorOf } from '../../../../base/author.js';
 import type { Revision } from '../../../../base/brand.js';
 import type { Prng } from '../../../../base/prng.js';
 import type { Command, CommandResult } from '../../../../kv/types.js';
+import type { LaneState } from '../../checks/revert/lane.js';
 import { UndoModel } from '../../checks/revert/undo-model.js';
 import { collectionText } from '../../checks/revert/values.js';
 import { REVERTED_KEYSPACE } from '../../plan/mixed-clients.js';
@@ -72,6 +73,16 @@ export class Deploy {
     this.#cluster.statistics.revert.racingWrites++;
   }
 
+  /** Whether the shop has flushed the keyspace since the first write, which the model does not know. */
+  wasFlushed(states: readonly LaneState[]): boolean {
+    const hasFence = states.map(({ values }) => values.has(this.#fenceKey));
+    return hasFence.includes(false, hasFence.indexOf(true));
+  }
+
+  get #fenceKey(): string {
+    return `${this.tag}${this.#name}:fence`;
+  }
+
   #change(key: string): Change {
     const prng = this.#prng;
     const value = `v${++this.#values}`;
@@ -94,7 +105,7 @@ export class Deploy {
   }
 
   async #write(client: string, changes: readonly Change[]): Promise<void> {
-    const [key, command] = [`${this.tag}${this.#name}:fence`, this.#commandOf(changes)];
+    const [key, command] = [this.#fenceKey, this.#commandOf(changes)];
     for (; ; this.#fence = null) {
       while (this.#fence === null)
         this.#fence = (await this.#send(GOOD, { operations: [putOf(key, 'x')] }))?.revision ?? null;

@@ -72,8 +72,9 @@ export class Operator {
     };
     const kept = await this.#repeat(['keys'], race, attempt);
     await races;
-    for (const [at, { model, tag }] of lanes.hasMissed ? [] : deploys.entries()) {
-      const { last, states } = lanes.of(tag);
+    for (const [at, deploy] of lanes.hasMissed ? [] : deploys.entries()) {
+      const [{ model }, { last, states }] = [deploy, lanes.of(deploy.tag)];
+      if (deploy.wasFlushed(states)) continue;
       for (const { values } of states.slice(firsts[at])) model.checkMeanwhile(values);
       const counts = kept && model.checkAfter(last.values, kept);
       statistics.keysUndone += counts?.undone ?? 0;
@@ -179,10 +180,14 @@ export class Operator {
 
   #onFailed(error: unknown): null {
     const { cluster } = this.#options;
+    const isAnyDown = isKvorumError(error) && error.code === 'unsupported_operation' && error.message.includes('Down');
     const isExpected =
       isKvorumError(error) &&
       error.code !== 'internal' &&
-      (error.spec.retry !== 'never' || EXPECTED.includes(error.code) || cluster.isLastingDamage(error.message));
+      (error.spec.retry !== 'never' ||
+        EXPECTED.includes(error.code) ||
+        isAnyDown ||
+        cluster.isLastingDamage(error.message));
     if (!isExpected)
       cluster.fail(error instanceof Violation ? error : new Violation('revert-runs', String((error as Error).stack)));
     this.lastError = `${(error as KvorumError).code}: ${(error as Error).message}`;

@@ -2,7 +2,7 @@ import { isKvorumError } from '../../../../base/errors/error.js';
 import type { Reply } from '../../../../commands/index.js';
 import { isError } from '../../../../commands/replies.js';
 import { SHOP } from '../../checks/revert/lane.js';
-import { FLEETING, LANES } from '../../checks/revert/values.js';
+import { FLEETING, LANES, type RewindModel } from '../../checks/revert/values.js';
 import { REVERTED_KEYSPACE } from '../../plan/mixed-clients.js';
 import { chance, pick } from '../../plan/random.js';
 import { exponential } from '../../world/chance.js';
@@ -18,8 +18,7 @@ const DAYS_MS = 10 * 86_400_000;
 const SCRIPT = `redis.call('SET', KEYS[1], ARGV[1]) redis.call('SET', KEYS[2], ARGV[1])`;
 
 export interface ShopOptions extends ClientParts {
-  /** Gets the strings of one hash tag that one command has read. */
-  readonly onRead: (tag: string, read: ReadonlyMap<string, string | null>) => void;
+  readonly model: RewindModel;
 }
 
 /** An application that goes on through undos and rewinds, with every kind of write. No value is written twice. */
@@ -58,36 +57,37 @@ export class Shop {
   }
 
   async #round(): Promise<void> {
-    const { cluster, onRead, prng } = this.#options;
+    const { cluster, model, prng } = this.#options;
     const tag = pick(prng, LANES);
     const keys = STRINGS.map((name) => `${tag}${SHOP}${name}`);
     if (chance(prng, 0.3)) return await this.#overHttp(tag, keys);
     const redis = await this.#connect();
     const writes = Array.from({ length: prng.between(0, 3) }, () => this.#drawWrite(pick(prng, LANES)));
+    const sentMs = cluster.nowMs;
     const replies = await redis.send([...writes.flat(), ['mget', ...keys]]);
     const isRefused = (reply: Reply): boolean => isError(reply) && /^LOADING .*rewound/.test(reply.error);
     cluster.statistics.revert.requestsRefused += replies.filter(isRefused).length;
     if (isError(replies.at(-1))) return;
     const values = partsOf(replies.at(-1)).map((value) => (value === null ? null : textOf(value)));
-    onRead(tag, new Map(keys.map((key, at) => [key, values[at] ?? null])));
+    model.checkRead(tag, new Map(keys.map((key, at) => [key, values[at] ?? null])), sentMs);
   }
 
   /** Takes a lock, or reads the strings of all hash tags in one request, at any replica. */
   async #overHttp(tag: string, keys: readonly string[]): Promise<void> {
-    const { cluster, onRead, prng } = this.#options;
+    const { cluster, model, prng } = this.#options;
     const keysOf = (lane: string): string[] => keys.map((key) => key.replace(tag, lane));
     const lock = { ...putOf(`${tag}lock`, 'held'), isLock: true, ttlMs: 2000 } as const;
     const request =
       cluster.isOrdered && chance(prng, 0.3)
         ? ({ type: 'write', command: { operations: [lock] } } as const)
         : ({ type: 'read', level: pick(prng, ['local', 'strong'] as const), keys: LANES.flatMap(keysOf) } as const);
-    const to = pick(prng, cluster.replicas);
+    const [to, sentMs] = [pick(prng, cluster.replicas), cluster.nowMs];
     const answer = await cluster.send(to, { ...request, keyspace: REVERTED_KEYSPACE }, null, cluster.attemptMs);
     if (answer.type === 'failed')
       cluster.statistics.revert.requestsRefused += Number(answer.error.code === 'rewinding');
     if (answer.type === 'failed' || request.type === 'write') return;
     for (const lane of LANES)
-      onRead(lane, new Map(keysOf(lane).map((key) => [key, answer.items.get(key)?.value ?? null])));
+      model.checkRead(lane, new Map(keysOf(lane).map((key) => [key, answer.items.get(key)?.value ?? null])), sentMs);
   }
 
   #drawWrite(tag: string): readonly Words[] {

@@ -8,6 +8,6 @@ export function withArchive(plan: Plan, seed: number): Plan {
   const prng = createPrng(seed).fork('archive');
   const archive = { keepMs: pick(prng, [1500, 4000, 600_000]), archivers: prng.between(1, 2), seed: prng.uint32() };
   // The shortest window is over before a command has ended.
-  const reverts = archive.keepMs > 1500 && plan.leaderless === undefined;
+  const reverts = archive.keepMs > 1500;
   return { ...plan, mixed: { ...plan.mixed, archive: { ...archive, reverts } } };
 }

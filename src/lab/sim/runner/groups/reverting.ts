@@ -2,8 +2,9 @@ import { createPrng, type Prng } from '../../../../base/prng.js';
 import type { SystemControl } from '../../../../replica/system-control.js';
 import { SUPPORTED_LEVEL } from '../../../../state-machine/supported-level.js';
 import type { PartitionHistories } from '../../checks/archive/histories.js';
+import { Copies } from '../../checks/revert/copies.js';
 import { Lanes } from '../../checks/revert/lanes.js';
-import { LANES } from '../../checks/revert/values.js';
+import { REVERTED_SHAPE, type RewindModel } from '../../checks/revert/values.js';
 import type { Bucket } from '../../clients/archive/target.js';
 import type { Cluster } from '../../clients/mixed/cluster.js';
 import { Connection } from '../../clients/mixed/connection.js';
@@ -28,7 +29,7 @@ export class Reverting {
   readonly #parts: ClientsOptions;
   readonly #cluster: Cluster;
   readonly #prng: Prng;
-  readonly #lanes: Lanes;
+  readonly #model: RewindModel;
   readonly #shops: readonly Shop[];
   readonly #operator: Operator;
   #hasEnded = false;
@@ -36,13 +37,12 @@ export class Reverting {
 
   constructor(parts: ClientsOptions, cluster: Cluster, histories: PartitionHistories, bucket: Bucket) {
     const prng = (this.#prng = createPrng(parts.plan.seed).fork('reverts'));
-    const lanes = (this.#lanes = new Lanes(histories));
+    const lanes = new Lanes(histories);
+    const model = (this.#model = cluster.isOrdered ? lanes : new Copies(histories, cluster));
     this.#parts = parts;
     this.#cluster = cluster;
-    const onRead = (tag: string, read: ReadonlyMap<string, string | null>): void =>
-      void (lanes.hasMissed || lanes.of(tag).checkRead(read));
     this.#shops = ['shop1', 'shop2'].map(
-      (name) => new Shop({ cluster, connection: new Connection(name, cluster, prng), prng: prng.fork(name), onRead }),
+      (name) => new Shop({ cluster, connection: new Connection(name, cluster, prng), prng: prng.fork(name), model }),
     );
     const beforeRewinding = (request: Request): Promise<void> => {
       for (const shop of this.#shops) shop.press();
@@ -55,7 +55,7 @@ export class Reverting {
   }
 
   get observers(): readonly Observer[] {
-    return [this.#lanes];
+    return [this.#model];
   }
 
   start(): void {
@@ -79,7 +79,7 @@ export class Reverting {
       );
     await run(cluster.nowMs + plan.livenessMs, () => closed().length === 0);
     if (closed().length > 0) throw new Violation('rewind-ends', `${closed().join(', ')} stay closed`);
-    for (const tag of LANES) cluster.statistics.revert.lanesCompared += this.#lanes.of(tag).compared;
+    cluster.statistics.revert.lanesCompared = this.#model.compared;
   }
 
   /** The commands take turns while faults last. One of each kind completes in any case. */
@@ -102,10 +102,12 @@ export class Reverting {
 
   /** Resolves when the keyspace exists, and the cluster can undo. */
   async #create(): Promise<void> {
-    const cluster = this.#cluster;
+    const [cluster, { leaderless }] = [this.#cluster, this.#parts.plan];
     const options = {
       engine: cluster.engine,
-      partitions: 2,
+      partitions: REVERTED_SHAPE.partitions,
+      ...(leaderless?.reads !== undefined && { reads: leaderless.reads }),
+      ...(leaderless?.conflicts === 'merge' && { conflicts: 'merge' }),
       ...(cluster.isPlaced && { replicationFactor: flushedCopiesOf(cluster) }),
     };
     const canUndo = (): boolean =>
