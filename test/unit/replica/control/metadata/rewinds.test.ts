@@ -9,10 +9,11 @@ import { REWIND_LEVEL } from '../../../../../src/kv/feature-level.js';
 import type { Keyspace } from '../../../../../src/replica/router.js';
 import { groupsOf } from '../../../../../src/replica/routing/keyspace-admin.js';
 import { unitOf } from '../../../../../src/transfer/revert/unit-sender.js';
+import { exactly } from '../../../../fixtures/patterns.js';
 import { VirtualCluster } from '../../../../fixtures/virtual-cluster.js';
 
 const PUT = { operations: [{ op: 'put', key: 'k', value: Buffer.from('v') }] } as const;
-const REWINDING = { code: 'rewinding' };
+const REWINDING = { code: exactly('rewinding') };
 
 /** Creates `shop` with the key `k`, and closes it. */
 async function closed(t: Test, options: Readonly<Record<string, string | number>>) {
@@ -50,12 +51,12 @@ t.test('the fence refuses each kind of request, also after a split and a restart
       readOf(shop('n2'), level, { keys: ['k'] }, () => true),
       REWINDING,
     );
-  await t.rejects(write(id + 1), { code: 'busy' }, 'another rewind cannot write');
+  await t.rejects(write(id + 1), { code: exactly('busy') }, 'another rewind cannot write');
   t.strictSame(await write(), ['done']);
   await stepRewind(router(), { step: 'open', id });
   const read = () => readOf(shop(), 'linearizable', { keys: ['k'] }, (reader) => [reader.has('k')]).catch(() => false);
   t.strictSame(await cluster.until('the opening', read), [false]);
-  await t.rejects(write(), { code: 'rewind_superseded' });
+  await t.rejects(write(), { code: exactly('rewind_superseded') });
 });
 
 t.test('a replica that has lost its disk rebuilds a closed partition', async (t) => {
