@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { Redis, type RedisOptions } from 'ioredis';
+import { Redis } from 'ioredis';
 import type { Test } from 'tap';
 import type { Cluster } from '../../src/host/cluster.js';
 import { run, Server, type Outcome } from '../cli/program.js';
@@ -61,7 +61,7 @@ export class ArchivedCluster {
     return { host: '127.0.0.1', port: Number(this.cluster.nodes[place]?.endpoints.redis?.split(':').at(-1)) };
   }
 
-  redis(t: Test, place: number, options: RedisOptions = {}): Redis {
+  redis(t: Test, place: number, options: { db?: number; connectionName?: string } = {}): Redis {
     const client = new Redis({ ...this.connection(place), ...options });
     t.teardown(() => client.disconnect());
     return client;

@@ -13,7 +13,7 @@ import { caughtUp, SMALL_HEAP, startArchiver, writeKeys } from './archived.js';
 import { withSystem } from './selection.js';
 import { kvorum } from './systems.js';
 
-checkUsage('[--keys 1000000] [--changed 1000] [--value-bytes 100] [--listed 300000] [--replicas 3]');
+checkUsage('[--keys 1000000] [--changed 1000] [--value-bytes 100] [--listed 300000] [--replicas 3|1]');
 
 const KEYS = numberArgument('keys', 1_000_000);
 const CHANGED = numberArgument('changed', 1000);
@@ -55,7 +55,7 @@ async function longestWaitMs(port: number, work: Promise<unknown>): Promise<numb
   return longestMs;
 }
 
-await withSystem(kvorum(numberArgument('replicas', 3)), async (running, folder) => {
+await withSystem(kvorum(numberArgument('replicas', 3) === 1 ? 1 : 3), async (running, folder) => {
   const { nodes = [], port } = running;
   const [target, node] = [join(folder, 'archive'), ['--node', nodes.join(',')]];
   const write = (count: number): Promise<void> =>
