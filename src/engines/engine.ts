@@ -71,19 +71,24 @@ export function raftStatus(status: EngineStatus): RaftStatus {
   return status;
 }
 
-export interface RaftStatus {
-  readonly engine: 'raft';
+/** The role and the log positions of a leader-based member. */
+export interface LogStatus {
   readonly role: 'follower' | 'pre-candidate' | 'candidate' | 'leader';
-  /** The active membership: the latest in the log, committed or not. */
-  readonly membership: PlacedMembership;
-  /** True if this member is a voter; false for a learner and for a replica outside the membership. */
-  readonly voter: boolean;
+  /** In semisync the epoch: the highest ballot that this member has promised. */
   readonly term: Term;
   readonly leader: ReplicaId | null;
   readonly commitIndex: LogIndex;
   readonly appliedIndex: LogIndex;
   readonly lastIndex: LogIndex;
   readonly firstIndex: LogIndex;
+}
+
+export interface RaftStatus extends LogStatus {
+  readonly engine: 'raft';
+  /** The active membership: the latest in the log, committed or not. */
+  readonly membership: PlacedMembership;
+  /** True if this member is a voter; false for a learner and for a replica outside the membership. */
+  readonly voter: boolean;
   /** Replication progress of each follower; empty except on the leader. */
   readonly progress: readonly PeerProgress[];
 }

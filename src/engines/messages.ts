@@ -473,11 +473,6 @@ export function protocolOf(engine: 'raft' | 'semisync' | 'lww' | 'causal'): Prot
   return engine === 'raft' || engine === 'semisync' ? engine : 'leaderless';
 }
 
-/** True for an append to be relayed, or one that was relayed. Requires peer protocol 4. */
-export function isRelayed(message: EngineMessage): boolean {
-  return message.type === 'appendRequest' && ('relayTo' in message || 'leader' in message);
-}
-
 /**
  * True if `message` belongs to `protocol`. A foreign message means that topologies disagree about the group's engine,
  * or that the sender is not of this cluster. It must be dropped, because engines trust message types and entry kinds.

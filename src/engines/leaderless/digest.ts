@@ -4,7 +4,7 @@ import { noteClocks } from './first-counter.js';
 import { checkOwn } from './writer-id.js';
 import type { DigestReport, GossipDigest, OriginCounter, OriginState } from './messages.js';
 import type { Peer } from './peer.js';
-import { isAbandoned, isAnnounced, isLater, isQuiet, addWatermark, reinstate, rowOf } from './stability.js';
+import { isAnnounced, isLater, isQuiet, addWatermark, reinstate, rowOf } from './stability.js';
 import { lowerCatchUpTarget, onDigestForStart } from './start.js';
 import { isSyncing, trackOrigin, type LeaderlessState } from './state.js';
 import type { Dot } from './types.js';
@@ -17,7 +17,7 @@ export function buildDigest(
   pull: readonly Dot[],
   creditBytes: number,
 ): GossipDigest {
-  const report = reportFor(state, peer);
+  const report = reportOf(state);
   if (report.counter > state.announced) state.announced = report.counter;
   const digest: GossipDigest = {
     type: 'gossipDigest',
@@ -35,8 +35,8 @@ export function buildDigest(
   return digest;
 }
 
-/** This member's part of a digest for `peer`. It reports only durable positions. */
-export function reportFor(state: LeaderlessState, peer: Peer): DigestReport {
+/** This member's part of a digest. It reports only durable positions. */
+export function reportOf(state: LeaderlessState): DigestReport {
   const vector: OriginState[] = [];
   const watermarks: OriginCounter[] = [];
   const pending: OriginId[] = [];
@@ -44,7 +44,7 @@ export function reportFor(state: LeaderlessState, peer: Peer): DigestReport {
     const { origin, log } = here;
     if (log.durable > 0) vector.push({ origin, seq: log.durable, boot: log.bootOf(log.durable), first: log.first });
     const mayGrow = origin === state.origin ? !state.ownOriginConfirmed : !isQuiet(state, here);
-    if (mayGrow || isOwnerUnknownTo(state, peer, origin)) pending.push(origin);
+    if (mayGrow) pending.push(origin);
     if (!state.retired.has(origin) && isAnnounced(state, here))
       watermarks.push({ origin, counter: rowOf(state, here) });
   }
@@ -76,15 +76,6 @@ export function isSameReport(a: DigestReport, b: DigestReport): boolean {
 
 function isSameList<T>(a: readonly T[], b: readonly T[], isSame: (x: T, y: T) => boolean): boolean {
   return a.length === b.length && a.every((each, at) => isSame(each, b[at] as T));
-}
-
-/**
- * True if a third member writes under `origin` and `peer` has not heard from it. A peer of 0.6 or older compares no
- * memberships. If unaware of that member, the peer would retire the origin, and refuse sessions that saw its later writes.
- */
-function isOwnerUnknownTo(state: LeaderlessState, peer: Peer, origin: OriginId): boolean {
-  if (origin === state.origin || peer.owns(origin) || isAbandoned(state, origin)) return false;
-  return peer.row?.has(origin) !== true;
 }
 
 /**

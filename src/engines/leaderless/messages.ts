@@ -63,8 +63,7 @@ export interface GossipDigest extends Base {
   readonly answers: number;
   /**
    * Origins that may have more batches than `vector` shows: the sender holds more in memory; or it is the owner and has
-   * not yet heard every member's position (`ownOriginConfirmed`); or the owner is a member that the receiver has not
-   * heard from.
+   * not yet heard every member's position (`ownOriginConfirmed`).
    */
   readonly pending: readonly OriginId[];
   /** The hash of the sender's membership. */

@@ -1,5 +1,5 @@
 import type { ReplicaId } from '../../base/brand.js';
-import { isSameReport, reportFor } from './digest.js';
+import { isSameReport, reportOf } from './digest.js';
 import { hasEffects } from './drain.js';
 import type { Peer } from './peer.js';
 import { lacksAnything } from './pulls.js';
@@ -46,7 +46,7 @@ function isInStep(state: LeaderlessState, peer: Peer): boolean {
 }
 
 function hasNews(state: LeaderlessState, peer: Peer): boolean {
-  return peer.reported === null || !isSameReport(peer.reported, reportFor(state, peer));
+  return peer.reported === null || !isSameReport(peer.reported, reportOf(state));
 }
 
 /** True if the range hashes differ. A scrub repairs some leaves per digest, so gossip must go on (rule G7). */

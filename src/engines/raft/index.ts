@@ -5,12 +5,10 @@
 // Invariant: no message acknowledges state that is not durable (send.ts), and every committed entry is handed out once,
 // in order. DESIGN.md has the reasoning.
 
-import type { Entry } from '../entry.js';
 import { assert, unreachable } from '../../base/assert.js';
 import type { LogIndex, ReplicaId, Term } from '../../base/brand.js';
 import type { RaftStatus } from '../engine.js';
 import { onLinkLost } from '../log/election-timeout.js';
-import type { TermStart } from '../log/term-starts.js';
 import { advanceCommit } from './commit.js';
 import { requestChange } from './change.js';
 import { mayCampaign, onSelfVotePersisted, preCampaign } from './election.js';
@@ -36,6 +34,7 @@ import { awaitsAnswers, dueTicks, hasQuorum, onTick } from './tick.js';
 import { keepsUp, startTransfer } from './transfer.js';
 import { continueAlone } from './alone.js';
 import { forgetPeer, isInEveryQuorum } from './rejoin.js';
+import { MemberCore } from '../log/member.js';
 
 export type { Raft } from './raft.js';
 
@@ -45,152 +44,115 @@ export function createRaft(options: RaftOptions): Raft {
 }
 
 /** The Raft engine. A class gives all groups one V8 hidden class, which object literals with getters would not. */
-class RaftCore implements Raft {
-  readonly #state: RaftState;
+class RaftCore extends MemberCore<RaftState> implements Raft {
   readonly #memory: ReturnType<typeof createInvariantMemory>;
   /** True if the invariants were checked since the last event or drain, which alone change the state. */
   #isChecked = false;
 
   constructor(options: RaftOptions) {
-    this.#state = createState(options);
-    this.#memory = createInvariantMemory(this.#state);
+    super(createState(options));
+    this.#memory = createInvariantMemory(this.state);
   }
 
   step(event: RaftEvent): void {
     this.#isChecked = false;
-    step(this.#state, event);
+    step(this.state, event);
   }
 
   drain(): RaftEffects {
     this.#isChecked = false;
-    const effects = drain(this.#state);
-    checkAlways(this.#state, this.#memory);
-    if (effects.membership !== null) checkMemberships(this.#state, this.#memory);
+    const effects = drain(this.state);
+    checkAlways(this.state, this.#memory);
+    if (effects.membership !== null) checkMemberships(this.state, this.#memory);
     return effects;
   }
 
   checkInvariants(): void {
-    if (!this.#isChecked) checkInvariants(this.#state, this.#memory);
+    if (!this.#isChecked) checkInvariants(this.state, this.#memory);
     this.#isChecked = true;
   }
 
   status(): RaftStatus {
-    return statusOf(this.#state);
+    return statusOf(this.state);
   }
 
-  entryAt(index: LogIndex): Entry {
-    return this.#state.log.at(index);
-  }
 
-  termOf(index: LogIndex): Term | null {
-    return this.#state.log.termOf(index);
-  }
 
   membershipAt(index: LogIndex): PlacedMembership {
-    return this.#state.memberships.at(index);
+    return this.state.memberships.at(index);
   }
 
   get membership(): PlacedMembership {
-    return this.#state.memberships.latest;
+    return this.state.memberships.latest;
   }
 
   get committedMembership(): PlacedMembership {
-    return this.#state.memberships.committed;
+    return this.state.memberships.committed;
   }
 
   leaseValid(uncountedTicks = 0): boolean {
-    return leaseValid(this.#state, uncountedTicks);
+    return leaseValid(this.state, uncountedTicks);
   }
 
   get unconfirmedReadIndex(): LogIndex | null {
-    return unconfirmedReadIndex(this.#state);
+    return unconfirmedReadIndex(this.state);
   }
 
   confirmsLeader(leader: ReplicaId, term: Term): boolean {
-    return confirmsLeader(this.#state, leader, term);
+    return confirmsLeader(this.state, leader, term);
   }
 
   isQuorumWith(others: readonly ReplicaId[]): boolean {
-    return isQuorumWith(this.#state, others);
+    return isQuorumWith(this.state, others);
   }
 
   keepsUp(peer: ReplicaId): boolean {
-    return keepsUp(this.#state, peer);
+    return keepsUp(this.state, peer);
   }
 
   hasQuorumContact(): boolean {
-    return this.#state.role === 'leader' ? hasQuorum(this.#state) : this.#state.leader !== null;
+    return this.state.role === 'leader' ? hasQuorum(this.state) : this.state.leader !== null;
   }
 
   get dueTicks(): number {
-    return dueTicks(this.#state);
+    return dueTicks(this.state);
   }
 
   get awaitsAnswers(): boolean {
-    return awaitsAnswers(this.#state);
+    return awaitsAnswers(this.state);
   }
 
   get hasEffects(): boolean {
-    return hasEffects(this.#state);
+    return hasEffects(this.state);
   }
 
-  get role(): Raft['role'] {
-    return this.#state.role;
-  }
 
-  get term(): Term {
-    return this.#state.term;
-  }
 
-  get leader(): ReplicaId | null {
-    return this.#state.leader;
-  }
 
-  get commitIndex(): LogIndex {
-    return this.#state.commit;
-  }
 
-  get appliedIndex(): LogIndex {
-    return this.#state.applied;
-  }
 
-  get lastIndex(): LogIndex {
-    return this.#state.log.lastIndex;
-  }
 
-  get termStarts(): readonly TermStart[] {
-    return this.#state.log.termStarts;
-  }
 
-  get firstIndex(): LogIndex {
-    return this.#state.log.firstIndex;
-  }
 
-  get persistedIndex(): LogIndex {
-    return this.#state.persistence.persistedIndex;
-  }
 
   get isInEveryQuorum(): boolean {
-    return !isQuarantined(this.#state) && isInEveryQuorum(this.#state);
+    return !isQuarantined(this.state) && isInEveryQuorum(this.state);
   }
 
-  get logLost(): boolean {
-    return this.#state.logLost;
-  }
 
   get lostHistory(): Raft['lostHistory'] {
-    return this.#state.lostHistory;
+    return this.state.lostHistory;
   }
 
   get quiescent(): boolean {
-    return this.#state.quiescence.active;
+    return this.state.quiescence.active;
   }
 
   get groupCommitIndex(): LogIndex | null {
-    if (this.#state.role === 'leader') return this.#state.log.lastIndex;
-    return this.#state.reportedCommit === null
+    if (this.state.role === 'leader') return this.state.log.lastIndex;
+    return this.state.reportedCommit === null
       ? null
-      : (Math.max(this.#state.reportedCommit, this.#state.commit) as LogIndex);
+      : (Math.max(this.state.reportedCommit, this.state.commit) as LogIndex);
   }
 }
 

@@ -1,52 +1,20 @@
 import type { LogIndex, ReplicaId, Term } from '../../base/brand.js';
 import type { Engine, RaftStatus } from '../engine.js';
-import type { Entry } from '../entry.js';
-import type { TermStart } from '../log/term-starts.js';
 import type { RaftEffects, RaftEvent } from './events.js';
 import type { LostHistory } from './lost-history.js';
 import type { PlacedMembership } from './membership.js';
+import type { MemberView } from '../log/member.js';
 
 /** One member of a Raft group: `step` and `drain`, plus cheap, side-effect-free accessors for the driver. */
-export interface Raft extends Engine<RaftEvent, RaftEffects, RaftStatus> {
-  /** The ticks until the next heartbeat or timeout; 1 while any tick may have an effect. */
-  readonly dueTicks: number;
+export interface Raft extends Engine<RaftEvent, RaftEffects, RaftStatus>, MemberView {
   /** True while requests are in flight or messages are deferred. The engine then needs every tick, whatever `dueTicks` is. */
   readonly awaitsAnswers: boolean;
   /** True if this member leads, and `peer` is close enough to the end of the log for a leadership transfer. */
   keepsUp(peer: ReplicaId): boolean;
-  readonly role: RaftStatus['role'];
-  readonly term: Term;
-  /** The known leader of the current term, possibly this member; null if none is known. */
-  readonly leader: ReplicaId | null;
-  readonly commitIndex: LogIndex;
-  readonly appliedIndex: LogIndex;
-  /**
-   * The index that this member must apply to be caught up: the last index on a leader, otherwise the highest commit
-   * index that a leader has reported. Null until a leader has reported one.
-   */
-  readonly groupCommitIndex: LogIndex | null;
-  readonly lastIndex: LogIndex;
-  /** Index of the first entry that is not compacted. */
-  readonly firstIndex: LogIndex;
-  /** The latest term starts of the log, compacted ones included. */
-  readonly termStarts: readonly TermStart[];
-  /**
-   * Highest index durable on the local disk. A member may apply beyond it, because a quorum holds those entries, but a
-   * checkpoint at index i may be written only once `persistedIndex >= i`.
-   */
-  readonly persistedIndex: LogIndex;
-  /**
-   * True once the member is known to have lost acknowledged entries to a wiped or rolled back disk (rule C4). Final.
-   */
-  readonly logLost: boolean;
   /** Evidence that the group lost committed entries. Final if this member is their holder. */
   readonly lostHistory: LostHistory | null;
   /** True while the member is quiescent and needs no ticks (quiescence.ts). */
   readonly quiescent: boolean;
-  /** The term of the entry at `index`; null if the entry is compacted or does not exist yet. */
-  termOf(index: LogIndex): Term | null;
-  /** The retained entry at `index`, which must lie between `firstIndex` and `lastIndex`. */
-  entryAt(index: LogIndex): Entry;
   /** The active membership: appended, but not necessarily committed (rule M2). */
   readonly membership: PlacedMembership;
   /** The latest committed membership. */

@@ -1,7 +1,6 @@
 import { assert } from '../../base/assert.js';
 import type { LogIndex, ReplicaId, Term } from '../../base/brand.js';
 import { firstRequestId } from '../../base/request-id.js';
-import type { RaftStatus } from '../engine.js';
 import { recoverLog } from '../log/recovery.js';
 import { rejoinFloorOf } from './rejoin.js';
 import type { MembershipOutcome, ProposalOutcome, RaftOptions, ReadOutcome } from './events.js';
@@ -17,6 +16,7 @@ import type { RemoteFollowers } from '../log/relays.js';
 import type { Progress } from './progress.js';
 import { recoverMemberships } from './recovery.js';
 import type { MultiMap } from '../../base/multi-map.js';
+import type { MemberState } from '../log/member.js';
 
 const ZERO = 0 as LogIndex & Term;
 
@@ -130,43 +130,24 @@ export interface Outbox {
 }
 
 /** The complete state of one Raft member. Only the functions of this directory modify it. */
-export interface RaftState {
+export interface RaftState extends MemberState {
   readonly options: RaftOptions;
-  readonly self: ReplicaId;
   readonly memberships: MembershipHistory;
   /** The active membership as last reported to the driver. */
   reportedMembership: PlacedMembership;
 
-  role: RaftStatus['role'];
-  term: Term;
   vote: ReplicaId | null;
-  leader: ReplicaId | null;
   /** The first term since the start in which a leader was known; null before it. */
   firstLedTerm: Term | null;
 
   readonly log: RaftLog;
   readonly persistence: Persistence;
-  commit: LogIndex;
-  /** Highest committed index handed to the driver for applying. */
-  handedOut: LogIndex;
-  applied: LogIndex;
-  logLost: boolean;
   /** Evidence of lost committed entries, found locally or, on a leader, reported by a follower. */
   lostHistory: LostHistory | null;
-  /** The highest commit index received from a leader, possibly beyond the local log; null before the first. */
-  reportedCommit: LogIndex | null;
   /** The committed index that each peer acknowledged while this member led, for detecting rollbacks. */
   readonly acknowledged: Map<ReplicaId, LogIndex>;
   installing: Installing | null;
 
-  /** The engine's logical clock: ticks since it started. */
-  tick: number;
-  /** Ticks since the last leader message, granted vote or campaign. */
-  electionElapsed: number;
-  /** The randomized election timeout in ticks, drawn anew for each attempt (rule E11). */
-  electionTimeout: number;
-  readonly backoff: ElectionBackoff;
-  heartbeatElapsed: number;
   leaderlessSinceTick: number;
   /** Tick until which the member withholds its vote for a lease that it has or may have promised (rules L10, E9). */
   voteHoldUntilTick: number;
@@ -178,7 +159,6 @@ export interface RaftState {
   distant: RemoteFollowers<Membership> | null;
   /** Index of the leader's no-op. Until it commits, the commit index may be stale (rules C1, L1). */
   termStartIndex: LogIndex;
-  uncommittedBytes: number;
   transfer: Transfer | null;
   /** Tick until which the leader suspends deferred replication. */
   toAllUntilTick: number;

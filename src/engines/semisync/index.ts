@@ -5,11 +5,9 @@
 // Invariant: every promise quorum intersects every write quorum (quorum.ts), so only a forced promotion can lose an
 // acknowledged write, and then the loss is reported. DESIGN.md has the reasoning.
 
-import type { Entry } from '../entry.js';
 import { assert, unreachable } from '../../base/assert.js';
-import { indexAfter, type LogIndex, type ReplicaId, type Term } from '../../base/brand.js';
+import { indexAfter, type LogIndex, type ReplicaId } from '../../base/brand.js';
 import { onLinkLost } from '../log/election-timeout.js';
-import type { TermStart } from '../log/term-starts.js';
 import { ownerOf } from './ballot.js';
 import { continueAlone } from './alone.js';
 import { onBallotPersisted, promote } from './candidacy.js';
@@ -41,6 +39,7 @@ import { createState, emptyOutbox, type SemisyncState } from './state.js';
 import { dueTicks, onTick } from './tick.js';
 import { writeVote } from './vote.js';
 import { forgetPeer, isConfirmedWithout, isInEveryQuorum, isIntact, lacksFloor } from './rejoin.js';
+import { MemberCore } from '../log/member.js';
 
 export type { Semisync } from './semisync.js';
 
@@ -50,153 +49,116 @@ export function createSemisync(options: SemisyncOptions, rules: QuorumRules = QU
 }
 
 /** The semisync engine. A class, because its getters run on every request and V8 hashes those of object literals. */
-class SemisyncCore implements Semisync {
-  readonly #state: SemisyncState;
+class SemisyncCore extends MemberCore<SemisyncState> implements Semisync {
   readonly #memory: InvariantMemory;
   /** True if the invariants were checked since the last event or drain, which alone change the state. */
   #isChecked = false;
 
   constructor(state: SemisyncState) {
-    this.#state = state;
+    super(state);
     this.#memory = createInvariantMemory(state);
   }
 
   step(event: SemisyncEvent): void {
     this.#isChecked = false;
-    step(this.#state, event);
+    step(this.state, event);
   }
 
   drain(): SemisyncEffects {
     this.#isChecked = false;
-    const effects = drain(this.#state);
-    checkAlways(this.#state, this.#memory);
+    const effects = drain(this.state);
+    checkAlways(this.state, this.#memory);
     return effects;
   }
 
   checkInvariants(): void {
-    if (!this.#isChecked) checkInvariants(this.#state, this.#memory);
+    if (!this.#isChecked) checkInvariants(this.state, this.#memory);
     this.#isChecked = true;
   }
 
   status(): SemisyncStatus {
-    return statusOf(this.#state);
+    return statusOf(this.state);
   }
 
-  entryAt(index: LogIndex): Entry {
-    return this.#state.log.at(index);
-  }
 
-  termOf(index: LogIndex): Term | null {
-    return this.#state.log.termOf(index);
-  }
 
   quorumAt(index: LogIndex): PlacedQuorum {
-    return this.#state.quorums.after(index);
+    return this.state.quorums.after(index);
   }
 
   members(): MembersPair {
-    return membersOf(this.#state);
+    return membersOf(this.state);
   }
 
   bringsQuorum(index: LogIndex): boolean {
-    return bringsQuorum(this.#state.log.at(index));
+    return bringsQuorum(this.state.log.at(index));
   }
 
   acksOf(index: LogIndex): ReturnType<Semisync['acksOf']> {
-    return { acks: followersWith(this.#state, index), required: requiredAcks(this.#state, index) };
+    return { acks: followersWith(this.state, index), required: requiredAcks(this.state, index) };
   }
 
   epochs(): readonly EpochStart[] {
-    return epochsOf(this.#state);
+    return epochsOf(this.state);
   }
 
   stalenessTicks(): number {
-    return this.#state.tick - this.#state.freshness.freshTick;
+    return this.state.tick - this.state.freshness.freshTick;
   }
 
   shortage(): WriteRefusal | null {
-    return shortage(this.#state);
+    return shortage(this.state);
   }
 
   get nextRound(): number {
-    return this.#state.reads.lastRound + 1;
+    return this.state.reads.lastRound + 1;
   }
 
   isConfirmedWithout(peer: ReplicaId, round: number): boolean {
-    return isConfirmedWithout(this.#state, peer, round);
+    return isConfirmedWithout(this.state, peer, round);
   }
 
   get slotMin(): number | null {
-    return this.#state.slotMin;
+    return this.state.slotMin;
   }
 
   get isIntact(): boolean {
-    return isIntact(this.#state);
+    return isIntact(this.state);
   }
 
   matchOf(peer: ReplicaId): LogIndex | null {
-    return this.#state.progress.get(peer)?.match ?? null;
+    return this.state.progress.get(peer)?.match ?? null;
   }
 
   get isInEveryQuorum(): boolean {
-    return isInEveryQuorum(this.#state);
+    return isInEveryQuorum(this.state);
   }
 
   get isMember(): boolean {
-    return isPresent(this.#state);
+    return isPresent(this.state);
   }
 
   get dueTicks(): number {
-    return dueTicks(this.#state);
+    return dueTicks(this.state);
   }
 
   get hasEffects(): boolean {
-    return hasEffects(this.#state);
+    return hasEffects(this.state);
   }
 
-  get role(): SemisyncStatus['role'] {
-    return this.#state.role;
-  }
 
-  get term(): Term {
-    return this.#state.term;
-  }
 
-  get leader(): ReplicaId | null {
-    return this.#state.leader;
-  }
 
-  get commitIndex(): LogIndex {
-    return this.#state.commit;
-  }
 
   get groupCommitIndex(): LogIndex | null {
-    return this.role === 'leader' ? this.lastIndex : this.#state.reportedCommit;
+    return this.role === 'leader' ? this.lastIndex : this.state.reportedCommit;
   }
 
-  get appliedIndex(): LogIndex {
-    return this.#state.applied;
-  }
 
-  get lastIndex(): LogIndex {
-    return this.#state.log.lastIndex;
-  }
 
-  get termStarts(): readonly TermStart[] {
-    return this.#state.log.termStarts;
-  }
 
-  get firstIndex(): LogIndex {
-    return this.#state.log.firstIndex;
-  }
 
-  get persistedIndex(): LogIndex {
-    return this.#state.persistence.persistedIndex;
-  }
 
-  get logLost(): boolean {
-    return this.#state.logLost;
-  }
 }
 
 function step(state: SemisyncState, event: SemisyncEvent): void {

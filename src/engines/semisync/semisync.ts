@@ -1,22 +1,13 @@
 import type { LogIndex, ReplicaId, Term } from '../../base/brand.js';
-import type { Engine } from '../engine.js';
-import type { Entry } from '../entry.js';
-import type { TermStart } from '../log/term-starts.js';
+import type { Engine, LogStatus } from '../engine.js';
 import type { SemisyncEffects, SemisyncEvent, WriteRefusal } from './events.js';
 import type { Members } from './members.js';
 import type { PlacedQuorum } from './messages.js';
+import type { MemberView } from '../log/member.js';
 
 /** The state of one semisync member, as shown by `/status` and `/admin/replica-status`. */
-export interface SemisyncStatus {
+export interface SemisyncStatus extends LogStatus {
   readonly engine: 'semisync';
-  readonly role: 'follower' | 'pre-candidate' | 'candidate' | 'leader';
-  /** The epoch: the highest ballot that this member has promised. */
-  readonly term: Term;
-  readonly leader: ReplicaId | null;
-  readonly commitIndex: LogIndex;
-  readonly appliedIndex: LogIndex;
-  readonly lastIndex: LogIndex;
-  readonly firstIndex: LogIndex;
   /** The write quorum that applies to the next entry. */
   readonly writeQuorum: number;
   /** Promises, out of F + 1 members, that a lossless promotion would need now, as far as this member knows. */
@@ -41,31 +32,11 @@ export interface FollowerStatus {
 }
 
 /** One member of a semisync group: `step` and `drain`, plus cheap, side-effect-free accessors for the driver. */
-export interface Semisync extends Engine<SemisyncEvent, SemisyncEffects, SemisyncStatus> {
-  /** The ticks until the next heartbeat or timeout; 1 while any tick may have an effect. */
-  readonly dueTicks: number;
+export interface Semisync extends Engine<SemisyncEvent, SemisyncEffects, SemisyncStatus>, MemberView {
   /** Leader: the highest index known to be durable on a follower or the learner; null for any other replica. */
   matchOf(peer: ReplicaId): LogIndex | null;
-  readonly role: SemisyncStatus['role'];
-  readonly term: Term;
-  /** The known leader of the current epoch, possibly this member; null if none is known. */
-  readonly leader: ReplicaId | null;
-  readonly commitIndex: LogIndex;
-  /** The index to apply to be caught up: a leader's last index, else the reported commit index, or null. */
-  readonly groupCommitIndex: LogIndex | null;
-  readonly appliedIndex: LogIndex;
-  readonly lastIndex: LogIndex;
-  readonly firstIndex: LogIndex;
-  /** Highest index durable on the local disk; a checkpoint may be written only up to it. */
-  readonly persistedIndex: LogIndex;
-  /** True once the member is known to have lost acknowledged entries to a wiped or rolled back disk. Final. */
-  readonly logLost: boolean;
   /** True if the latest membership lists this replica, or its removal is still pending. */
   readonly isMember: boolean;
-  /** The term of the entry at `index`; null if the entry is compacted or does not exist yet. */
-  termOf(index: LogIndex): Term | null;
-  /** The retained entry at `index`, which must lie between `firstIndex` and `lastIndex`. */
-  entryAt(index: LogIndex): Entry;
   /** The configuration to store in a checkpoint at `index`, which is applied and not before the last checkpoint. */
   quorumAt(index: LogIndex): PlacedQuorum;
   /** The committed membership, and the one active for the next entry. */
@@ -82,8 +53,6 @@ export interface Semisync extends Engine<SemisyncEvent, SemisyncEffects, Semisyn
   isConfirmedWithout(peer: ReplicaId, round: number): boolean;
   /** True if this member knows its slot, and its log holds every entry that it has acknowledged. */
   readonly isIntact: boolean;
-  /** The latest term starts of the log, compacted ones included. */
-  readonly termStarts: readonly TermStart[];
   /** The lowest slot that a joiner can have; null once its addition is committed. */
   readonly slotMin: number | null;
   /** True if no write can have been acknowledged, and no epoch begun, without this member. */

@@ -22,7 +22,7 @@ import type { PlacedQuorum, SemisyncEntry, SemisyncMessage, SnapshotChunk, Tail 
 import type { Progress } from './progress.js';
 import { QuorumHistory } from './quorum-history.js';
 import type { QuorumRules } from './quorum.js';
-import type { SemisyncStatus } from './semisync.js';
+import type { MemberState } from '../log/member.js';
 
 const ZERO = 0 as LogIndex & Term;
 /** Extra election timeouts for which other members leave the first epoch to the configured leader. */
@@ -126,28 +126,16 @@ export interface Learner {
 }
 
 /** The complete state of one semisync member. Only the functions of this directory modify it. */
-export interface SemisyncState {
+export interface SemisyncState extends MemberState {
   readonly options: SemisyncOptions;
   readonly rules: QuorumRules;
-  readonly self: ReplicaId;
 
-  role: SemisyncStatus['role'];
-  /** The current epoch: the highest ballot that this member has promised or taken. */
-  term: Term;
-  leader: ReplicaId | null;
 
   readonly log: RaftLog<SemisyncEntry>;
   readonly quorums: QuorumHistory;
   readonly persistence: Persistence<SemisyncEntry, null>;
-  commit: LogIndex;
-  /** Highest committed index handed to the driver for applying. */
-  handedOut: LogIndex;
-  applied: LogIndex;
   /** Follower: the index up to which the log is known to match the current leader's. */
   matched: LogIndex;
-  logLost: boolean;
-  /** The last commit index received from a leader, possibly beyond the local log; null before the first. */
-  reportedCommit: LogIndex | null;
   /** True if the leader lacks entries applied here (after force); appends are refused until a snapshot arrives. */
   diverged: boolean;
   /**
@@ -161,13 +149,6 @@ export interface SemisyncState {
   /** Candidates to which this member, as donor, is streaming a snapshot. */
   readonly serving: Set<ReplicaId>;
 
-  /** The engine's logical clock: ticks since it started. */
-  tick: number;
-  /** Ticks since the last leader message, promise or candidacy. */
-  electionElapsed: number;
-  electionTimeout: number;
-  readonly backoff: ElectionBackoff;
-  heartbeatElapsed: number;
   candidacy: Candidacy | null;
 
   /** Leader only: replication progress of every other replica that receives the log. */
@@ -178,7 +159,6 @@ export interface SemisyncState {
   learner: Learner | null;
   /** Leader only: index of the no-op that started this epoch. */
   epochStartIndex: LogIndex;
-  uncommittedBytes: number;
   readonly reads: ReadState;
   readonly freshness: Freshness;
   outbox: Outbox;

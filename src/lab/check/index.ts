@@ -23,5 +23,4 @@ export { checkLinearizable, type CheckOptions, type CheckResult, type Verdict } 
 export { explainViolation, type Explanation } from './explain.js';
 export { createModel, MODEL_NAMES, type Model, type ModelName } from './model.js';
 export type { Operation, OperationKind, Outcome, Value, Version } from './operation.js';
-export { HistoryRecorder, type Answer, type Invocation, type Token } from './recorder.js';
 export { describeViolation } from './text.js';

@@ -15,7 +15,7 @@ export interface FaultStageOptions {
 }
 
 /** The base of every engine's stage. It lets faults overlap and end independently. */
-export class FaultStage {
+export abstract class FaultStage {
   readonly world: World;
   readonly #plan: Plan;
   readonly #statistics: Statistics;
@@ -30,6 +30,16 @@ export class FaultStage {
     this.world = world;
     this.#statistics = statistics;
     this.#triggers = triggers;
+  }
+
+  abstract leader(): SimProcess | null;
+
+  members(): readonly SimProcess[] {
+    return [...this.world.processes.values()];
+  }
+
+  pick(prng: Prng, target: Target): readonly SimProcess[] {
+    return pickTarget(prng, target, this.members(), this.leader());
   }
 
   /** Ends the fault phase. Scheduled actions are dropped, and existing damage remains. */
@@ -108,7 +118,7 @@ export const IDLE_OPERATOR: Operator = {
 };
 
 /** Resolves a target to members. Without a leader, the target `leader` is a random member. */
-export function pickTarget(
+function pickTarget(
   prng: Prng,
   target: Target,
   members: readonly SimProcess[],

@@ -1,7 +1,8 @@
 import type { CompressionStats } from '../../../kv/compressed-batch.js';
+import type { CheckpointStats } from './checkpointer.js';
 
 /** The counters of one member. src/observe reads them at each scrape, so counting costs only an addition. */
-export interface MemberStats extends CompressionStats {
+export interface MemberStats extends CheckpointStats, CompressionStats {
   proposalsCommitted: number;
   proposalsRefused: number;
   proposalsUnknown: number;
@@ -15,10 +16,6 @@ export interface MemberStats extends CompressionStats {
   membershipChangesDone: number;
   membershipChangesRefused: number;
   membershipChangesUnknown: number;
-  checkpoints: number;
-  checkpointMs: number;
-  checkpointsFailed: number;
-  writeStalls: number;
   snapshotsSent: number;
   snapshotsReceived: number;
   snapshotsFailed: number;

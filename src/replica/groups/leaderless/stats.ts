@@ -1,7 +1,8 @@
 import type { CompressionStats } from '../../../kv/compressed-batch.js';
+import type { CheckpointStats } from '../common/checkpointer.js';
 
 /** Plain counters of one member, read at each metrics scrape. The engine's own counters are in its status. */
-export interface LeaderlessStats extends CompressionStats {
+export interface LeaderlessStats extends CheckpointStats, CompressionStats {
   writesDone: number;
   writesRefused: number;
   writesUnknown: number;
@@ -13,10 +14,6 @@ export interface LeaderlessStats extends CompressionStats {
   dependencyWaits: number;
   dependencyWaitMs: number;
   dependencyTimeouts: number;
-  checkpoints: number;
-  checkpointMs: number;
-  checkpointsFailed: number;
-  writeStalls: number;
   fullSyncsSent: number;
   fullSyncsReceived: number;
   fullSyncsFailed: number;

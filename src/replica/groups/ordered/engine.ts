@@ -1,12 +1,12 @@
 import type { LogIndex, ReplicaId, Term } from '../../../base/brand.js';
 import type { OrderedStatus } from '../../../engines/engine.js';
 import type { Entry } from '../../../engines/entry.js';
-import type { TermStart } from '../../../engines/log/term-starts.js';
 import type { EngineMessage } from '../../../engines/messages.js';
 import type { HardState } from '../../../engines/raft/events.js';
 import type { MembershipPair } from '../../../engines/raft/membership.js';
 import type { ReceivedChunk } from './snapshot-receiver.js';
 import type { TransferEvent } from './transfers.js';
+import type { MemberView } from '../../../engines/log/member.js';
 
 /** The events that the raft and semisync engines have in common. */
 export type OrderedEvent =
@@ -39,24 +39,7 @@ export interface OrderedPersist {
 }
 
 /** A leader-based engine, as OrderedMember drives it. */
-export interface OrderedEngine<Event, Effects extends OrderedEffects> {
-  /** The ticks until the next heartbeat or timeout; 1 while any tick may have an effect. */
-  readonly dueTicks: number;
-  readonly role: string;
-  readonly term: Term;
-  readonly leader: ReplicaId | null;
-  readonly commitIndex: LogIndex;
-  /** The first entry that is not compacted. */
-  readonly firstIndex: LogIndex;
-  readonly lastIndex: LogIndex;
-  /** The latest term starts of the log, compacted ones included. */
-  readonly termStarts: readonly TermStart[];
-  /** The last index that is durable on this member's disk. */
-  readonly persistedIndex: LogIndex;
-  /** The highest commit index known anywhere in the group; null before contact with a leader. */
-  readonly groupCommitIndex: LogIndex | null;
-  /** True if this member has acknowledged entries that its log no longer holds. */
-  readonly logLost: boolean;
+export interface OrderedEngine<Event, Effects extends OrderedEffects> extends MemberView {
   readonly hasEffects: boolean;
   /** True if the engine needs no ticks until its next event. Absent for an engine that always needs them. */
   readonly quiescent?: boolean;
@@ -65,8 +48,4 @@ export interface OrderedEngine<Event, Effects extends OrderedEffects> {
   step(event: Event | OrderedEvent): void;
   drain(): Effects;
   status(): OrderedStatus;
-  /** The term of the entry at `index`; null if it is compacted or does not exist yet. */
-  termOf(index: LogIndex): Term | null;
-  /** The entry at `index`, which must be in the retained log. */
-  entryAt(index: LogIndex): Entry;
 }

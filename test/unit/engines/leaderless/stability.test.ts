@@ -183,13 +183,8 @@ t.test('rule G1: the origin of a lost data directory is retired when all members
   t.end();
 });
 
-t.test('rule G1: a member of 0.6 that learns late of a new member does not take its origin for abandoned', (t) => {
+t.test('rule G1: a member that learns late of a new member does not take its origin for abandoned', (t) => {
   const net = new Network(['a', 'b', 'c'], 8, { engine: 'lww' });
-  const deliver = net.deliver.bind(net);
-  net.deliver = (message) => {
-    Reflect.deleteProperty(message, 'membersHash');
-    deliver(message);
-  };
   const C = originAt('c', 3);
   net.step('a', { type: 'members', members: ['a', 'b'] as ReplicaId[] });
   net.run(100);

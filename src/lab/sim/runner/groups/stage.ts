@@ -2,13 +2,13 @@ import type { Prng } from '../../../../base/prng.js';
 import { CURRENT_RELEASE } from '../../../../base/releases.js';
 import { isMerging } from '../../../../config/conflicts.js';
 import type { SystemControl } from '../../../../replica/system-control.js';
-import type { Operator, PlacementOperator, Stage, Target } from '../../plan/nemesis/stage.js';
+import type { Operator, PlacementOperator, Stage } from '../../plan/nemesis/stage.js';
 import { pick } from '../../plan/random.js';
 import type { MixedKeyspace } from '../../world/options.js';
 import type { Served } from '../../world/served.js';
 import type { CrashLoss, SimProcess } from '../../world/types.js';
 import { DiskAtlas } from '../atlas.js';
-import { FaultStage, IDLE_OPERATOR, pickTarget, type FaultStageOptions } from '../fault-stage.js';
+import { FaultStage, IDLE_OPERATOR, type FaultStageOptions } from '../fault-stage.js';
 import { Supervisor } from '../supervisor.js';
 import { LateKeyspace } from './late-keyspace.js';
 import { DiskLosses } from './losses.js';
@@ -97,13 +97,7 @@ export class GroupsStage extends FaultStage implements Stage {
     return view.groups.length === 0 ? null : view.leader(pick(prng, view.groups));
   }
 
-  members(): readonly SimProcess[] {
-    return [...this.world.processes.values()];
-  }
 
-  pick(prng: Prng, target: Target): readonly SimProcess[] {
-    return pickTarget(prng, target, this.members(), this.leader());
-  }
 
   crash(process: SimProcess, loss: CrashLoss, restartMs: number): void {
     this.supervisor.crash(process, loss, restartMs);

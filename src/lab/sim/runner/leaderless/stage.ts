@@ -6,10 +6,10 @@ import { isLeaderless } from '../../../../replica/groups/any-member.js';
 import { BatchBuilder } from '../../../../state-machine/index.js';
 import { pick } from '../../plan/random.js';
 import { REPLACE_AFTER_MS } from '../../plan/nemesis/machine.js';
-import type { Forgery, Operator, Stage, Target } from '../../plan/nemesis/stage.js';
+import type { Forgery, Operator, Stage } from '../../plan/nemesis/stage.js';
 import type { CrashLoss, Observer, SimProcess } from '../../world/types.js';
 import { DiskAtlas } from '../atlas.js';
-import { FaultStage, IDLE_OPERATOR, pickTarget, type FaultStageOptions } from '../fault-stage.js';
+import { FaultStage, IDLE_OPERATOR, type FaultStageOptions } from '../fault-stage.js';
 import { Supervisor } from '../supervisor.js';
 
 /**
@@ -48,13 +48,7 @@ export class LeaderlessStage extends FaultStage implements Stage {
     return null;
   }
 
-  members(): readonly SimProcess[] {
-    return [...this.world.processes.values()];
-  }
 
-  pick(prng: Prng, target: Target): readonly SimProcess[] {
-    return pickTarget(prng, target, this.members(), this.leader());
-  }
 
   crash(process: SimProcess, loss: CrashLoss, restartMs: number): void {
     this.supervisor.crash(process, loss, restartMs);

@@ -1,10 +1,10 @@
 import type { ReplicaId } from '../../../../base/brand.js';
 import type { Prng } from '../../../../base/prng.js';
 import { REPLACE_AFTER_MS } from '../../plan/nemesis/machine.js';
-import type { Stage, Target } from '../../plan/nemesis/stage.js';
+import type { Stage } from '../../plan/nemesis/stage.js';
 import type { CrashLoss, SimProcess } from '../../world/types.js';
 import { DiskAtlas } from '../atlas.js';
-import { FaultStage, pickTarget, type FaultStageOptions } from '../fault-stage.js';
+import { FaultStage, type FaultStageOptions } from '../fault-stage.js';
 import { Supervisor } from '../supervisor.js';
 import { RaftOperator } from './operator.js';
 import { decides, lists, type View } from './view.js';
@@ -46,13 +46,10 @@ export class RaftStage extends FaultStage implements Stage {
     return this.#view.leader();
   }
 
-  members(): readonly SimProcess[] {
+  override members(): readonly SimProcess[] {
     return this.#view.members();
   }
 
-  pick(prng: Prng, target: Target): readonly SimProcess[] {
-    return pickTarget(prng, target, this.members(), this.leader());
-  }
 
   /** Does nothing: Raft messages carry no clocks, and receivers validate them by term. */
   forge(): void {}

@@ -4,10 +4,10 @@ import type { Promotion } from '../../../../replica/router.js';
 import { newestLeader } from '../../checks/semisync/convergence.js';
 import { guarded } from '../../clients/client-network.js';
 import { pick } from '../../plan/random.js';
-import type { QuorumOperator, Stage, Target } from '../../plan/nemesis/stage.js';
+import type { QuorumOperator, Stage } from '../../plan/nemesis/stage.js';
 import type { CrashLoss, SimProcess } from '../../world/types.js';
 import { DiskAtlas } from '../atlas.js';
-import { FaultStage, IDLE_OPERATOR, pickTarget, type FaultStageOptions } from '../fault-stage.js';
+import { FaultStage, IDLE_OPERATOR, type FaultStageOptions } from '../fault-stage.js';
 import { Supervisor } from '../supervisor.js';
 
 export interface SemisyncStageOptions extends FaultStageOptions {
@@ -117,13 +117,7 @@ export class SemisyncStage extends FaultStage implements Stage {
     return newestLeader(running) ?? null;
   }
 
-  members(): readonly SimProcess[] {
-    return [...this.world.processes.values()];
-  }
 
-  pick(prng: Prng, target: Target): readonly SimProcess[] {
-    return pickTarget(prng, target, this.members(), this.leader());
-  }
 
   crash(process: SimProcess, loss: CrashLoss, restartMs: number): void {
     this.supervisor.crash(process, loss, restartMs);
