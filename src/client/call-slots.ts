@@ -30,11 +30,6 @@ export class WriterId {
   next(): Session {
     return { clientId: this.#clientId, seq: ++this.#seq };
   }
-
-  /** The session that `next` returned last. */
-  get current(): Session {
-    return { clientId: this.#clientId, seq: this.#seq };
-  }
 }
 
 interface Waiting {

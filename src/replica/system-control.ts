@@ -42,8 +42,6 @@ export interface SystemControl {
    * unknown_keyspace, bad_request, unsupported_operation or busy.
    */
   setBound(name: string, change: BoundOptions): Promise<Keyspace>;
-  /** Like `setBound`, for `maxBytes` alone. */
-  setMaxBytes(name: string, maxBytes: number): Promise<Keyspace>;
   /** Splits that are under way, as far as this replica knows. */
   readonly splits: readonly SplitProgress[];
   /** The system group as a keyspace. It decides the cluster's membership if no keyspace is on all replicas. */

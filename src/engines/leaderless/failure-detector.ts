@@ -27,10 +27,6 @@ export class FailureDetector {
     this.#lastTick = tick;
   }
 
-  get lastTick(): number {
-    return this.#lastTick;
-  }
-
   get samples(): number {
     return this.#intervals.length;
   }

@@ -1,12 +1,28 @@
-/** The state and the accessors that a raft member and a semisync member have in common. */
+/** The options, state and accessors that a raft member and a semisync member have in common. */
 import type { LogIndex, ReplicaId, Term } from '../../base/brand.js';
 import type { LogStatus } from '../engine.js';
 import type { Entry } from '../entry.js';
 import type { ElectionBackoff } from './election-timeout.js';
 import type { RaftLog } from './log.js';
 import type { TermStart } from './term-starts.js';
+import type { Regions } from '../regions.js';
+import type { Prng } from '../../base/prng.js';
+
+export interface MemberOptions {
+  readonly self: ReplicaId;
+  /** Range of the election timeout, in ticks; each attempt draws a new value from it (rule E11). */
+  readonly electionTicks: readonly [min: number, max: number];
+  readonly heartbeatTicks: number;
+  /** Ticks that an append may wait for its fsync before the leader steps down (rule R7). */
+  readonly diskStallTicks: number;
+  /** Makes a leader write a term id into its no-op (term-starts.ts). Default: false. */
+  readonly hasTermIds?: boolean;
+  /** The regions of the members, for relaying; absent if all are in one region. */
+  readonly regions?: Regions | undefined;
+}
 
 export interface MemberState {
+  readonly options: MemberOptions & { readonly prng: Prng };
   readonly self: ReplicaId;
   role: LogStatus['role'];
   /** In semisync the epoch: the highest ballot that this member has promised or taken. */
@@ -67,7 +83,7 @@ export interface MemberView {
 }
 
 interface LoggedState extends MemberState {
-  readonly log: RaftLog<Entry>;
+  readonly log: RaftLog;
   readonly persistence: { readonly persistedIndex: LogIndex };
 }
 
@@ -126,4 +142,10 @@ export class MemberCore<State extends LoggedState> {
   termOf(index: LogIndex): Term | null {
     return this.state.log.termOf(index);
   }
+}
+
+/** Restarts the election timer with a new random timeout. */
+export function resetElectionTimer(state: MemberState): void {
+  state.electionElapsed = 0;
+  state.electionTimeout = state.options.prng.between(...state.options.electionTicks);
 }

@@ -4,7 +4,6 @@ import type { RaftStatus } from '../engine.js';
 import type { LogPosition } from '../log/log.js';
 import type { RecoveredLog } from '../log/recovery.js';
 import type { TermStart } from '../log/term-starts.js';
-import type { Regions } from '../regions.js';
 import type {
   Membership,
   MembershipChange,
@@ -14,6 +13,7 @@ import type {
   PlacedMembership,
 } from './membership.js';
 import type { Entry, ProposalRefusal, RaftMessage, SnapshotChunk } from './messages.js';
+import type { MemberOptions } from '../log/member.js';
 
 /** Raft's persistent state, which must survive a restart (rule R3). */
 export interface HardState {
@@ -23,16 +23,10 @@ export interface HardState {
   readonly commit: LogIndex;
 }
 
-export interface RaftOptions {
-  readonly self: ReplicaId;
+export interface RaftOptions extends MemberOptions {
   /** The group's initial membership; UNKNOWN_MEMBERSHIP for a replica that joins an existing group. */
   readonly membership: Membership;
   readonly codec: MembershipCodec;
-  /** Range of the election timeout, in ticks; each attempt draws a new value from it (rule E11). */
-  readonly electionTicks: readonly [min: number, max: number];
-  readonly heartbeatTicks: number;
-  /** Ticks that an append may wait for its fsync before the leader steps down (rule R7). */
-  readonly diskStallTicks: number;
   readonly leaseReads: boolean;
   /** The length of a tick. Lease promises travel in milliseconds, since members may tick at different rates. */
   readonly tickMs: number;
@@ -43,8 +37,6 @@ export interface RaftOptions {
    * from the start, instead of being reported as having lost entries (rules C4, M4).
    */
   readonly volatile?: boolean;
-  /** Makes a leader write a term id into its no-op (../log/term-starts.ts). Default: false. */
-  readonly hasTermIds?: boolean;
   /** Lets an idle group quiesce (quiescence.ts); the driver must then step `silent` events. Default: false. */
   readonly quiesces?: boolean;
   /** Serves followers outside the last quorum less often (deferred-replication.ts). Default: false. */
@@ -72,8 +64,6 @@ export interface RaftOptions {
   readonly isSameBatch?: (a: Uint8Array, b: Uint8Array) => boolean;
   /** Hash keys, of which an entry shares one with each forwarded batch that `isSameBatch` accepts. Default: one for all. */
   readonly batchKeys?: (payload: Uint8Array, isEntry: boolean) => readonly number[];
-  /** The regions of the members, for relaying; absent if all are in one region. */
-  readonly regions?: Regions | undefined;
   readonly limits: {
     readonly appendEntries: number;
     readonly appendBytes: number;

@@ -76,8 +76,6 @@ class RaftCore extends MemberCore<RaftState> implements Raft {
     return statusOf(this.state);
   }
 
-
-
   membershipAt(index: LogIndex): PlacedMembership {
     return this.state.memberships.at(index);
   }
@@ -126,19 +124,9 @@ class RaftCore extends MemberCore<RaftState> implements Raft {
     return hasEffects(this.state);
   }
 
-
-
-
-
-
-
-
-
-
   get isInEveryQuorum(): boolean {
     return !isQuarantined(this.state) && isInEveryQuorum(this.state);
   }
-
 
   get lostHistory(): Raft['lostHistory'] {
     return this.state.lostHistory;

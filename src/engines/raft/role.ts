@@ -6,7 +6,8 @@ import { readMembership } from './membership-rules.js';
 import type { Entry, EntryKind } from './messages.js';
 import { Progress } from './progress.js';
 import { abandonRequest, releaseReads } from './read-index.js';
-import { membershipOf, resetElectionTimer, type RaftState } from './state.js';
+import { membershipOf, type RaftState } from './state.js';
+import { resetElectionTimer } from '../log/member.js';
 
 /** Records the current leader, which the local membership may not list yet (rule M2). */
 export function setLeader(state: RaftState, leader: ReplicaId | null): void {

@@ -285,12 +285,6 @@ function createReadState(random: number): ReadState {
   };
 }
 
-/** Restarts the election timer with a new random timeout. */
-export function resetElectionTimer(state: RaftState): void {
-  state.electionElapsed = 0;
-  state.electionTimeout = state.options.prng.between(...state.options.electionTicks);
-}
-
 /** True once the leader has committed an entry of its term, and so knows the true commit index (rules C1, L1, L8). */
 export function termStartCommitted(state: RaftState): boolean {
   return state.role === 'leader' && state.commit >= state.termStartIndex;

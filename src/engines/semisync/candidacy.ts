@@ -16,14 +16,8 @@ import type { Configuration } from './quorum.js';
 import { backedPromises, lacksFloor, logsOf } from './rejoin.js';
 import { becomeFollower, becomeLeader, concludeCandidacy, setLeader } from './role.js';
 import { send } from './send.js';
-import {
-  isWriteQuorum,
-  resetElectionTimer,
-  tailOf,
-  type Candidacy,
-  type PromotionRequest,
-  type SemisyncState,
-} from './state.js';
+import { isWriteQuorum, tailOf, type Candidacy, type PromotionRequest, type SemisyncState } from './state.js';
+import { resetElectionTimer } from '../log/member.js';
 
 /**
  * True if this replica may campaign: it is a member, is not installing a snapshot, has a healthy disk and log, and is

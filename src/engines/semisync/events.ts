@@ -3,16 +3,15 @@ import type { Prng } from '../../base/prng.js';
 import type { RecoveredLog } from '../log/recovery.js';
 import type { Persist } from '../raft/events.js';
 import type { TermStart } from '../log/term-starts.js';
-import type { Regions } from '../regions.js';
 import type { MemberChange } from './members.js';
 import type { PlacedQuorum, SemisyncEntry, SemisyncMessage, SnapshotChunk } from './messages.js';
 import type { SemisyncStatus } from './semisync.js';
 import type { LogPosition } from '../log/log.js';
+import type { MemberOptions } from '../log/member.js';
 
 export type { HardState } from '../raft/events.js';
 
-export interface SemisyncOptions {
-  readonly self: ReplicaId;
+export interface SemisyncOptions extends MemberOptions {
   /** The founding members. Empty on a replica that is to be added, which has no data even if it was a member before. */
   readonly members: readonly ReplicaId[];
   /**
@@ -33,24 +32,15 @@ export interface SemisyncOptions {
   readonly allowAsync: boolean;
   /** The failover mode. With `manual` only an operator replaces a leader, but a restarted leader resumes by itself. */
   readonly promotion: 'auto' | 'manual';
-  /** Range of the election timeout, in ticks; each attempt draws a new value from it. */
-  readonly electionTicks: readonly [min: number, max: number];
-  readonly heartbeatTicks: number;
   /** Ticks without replication progress after which a follower counts as unavailable (rule Q6). */
   readonly maxLagTicks: number;
   /** Timeout of an operator's promotion, in ticks. A forced one proceeds with the answers it has. */
   readonly promotionTicks: number;
-  /** Ticks that an append may wait for its fsync before the leader steps down (rule R7). */
-  readonly diskStallTicks: number;
   /**
    * True if members keep no state across restarts. Followers are then expected to return without log or promises, and
    * acknowledged writes do not outlive them.
    */
   readonly volatile?: boolean;
-  /** Whether a new leader writes a term id into its no-op (../log/term-starts.ts). Default: it does not. */
-  readonly hasTermIds?: boolean;
-  /** The regions of the members, for relaying; absent if all are in one region. */
-  readonly regions?: Regions | undefined;
   /**
    * The engine's random generator. Seed it freshly at each process start, since it also offsets the freshness clock.
    */

@@ -80,8 +80,6 @@ class SemisyncCore extends MemberCore<SemisyncState> implements Semisync {
     return statusOf(this.state);
   }
 
-
-
   quorumAt(index: LogIndex): PlacedQuorum {
     return this.state.quorums.after(index);
   }
@@ -146,19 +144,9 @@ class SemisyncCore extends MemberCore<SemisyncState> implements Semisync {
     return hasEffects(this.state);
   }
 
-
-
-
-
   get groupCommitIndex(): LogIndex | null {
     return this.role === 'leader' ? this.lastIndex : this.state.reportedCommit;
   }
-
-
-
-
-
-
 }
 
 function step(state: SemisyncState, event: SemisyncEvent): void {

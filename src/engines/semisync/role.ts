@@ -10,7 +10,8 @@ import { encodeEpochHeader, type EpochHeader } from './epoch-header.js';
 import { Progress } from './progress.js';
 import { refuseReads } from './reads.js';
 import { backedPromises } from './rejoin.js';
-import { resetElectionTimer, type SemisyncState } from './state.js';
+import { type SemisyncState } from './state.js';
+import { resetElectionTimer } from '../log/member.js';
 
 export function setLeader(state: SemisyncState, leader: ReplicaId | null): void {
   if (state.leader === leader) return;

@@ -130,7 +130,6 @@ export interface SemisyncState extends MemberState {
   readonly options: SemisyncOptions;
   readonly rules: QuorumRules;
 
-
   readonly log: RaftLog<SemisyncEntry>;
   readonly quorums: QuorumHistory;
   readonly persistence: Persistence<SemisyncEntry, null>;
@@ -277,12 +276,6 @@ export function createState(options: SemisyncOptions, rules: QuorumRules): Semis
 export function isIncumbent({ log, options, quorums, self }: SemisyncState): boolean {
   const slots = quorums.membersOf()?.slots ?? [];
   return self === (log.lastTerm === 0 ? options.leader : ownerOf(slots, log.lastTerm));
-}
-
-/** Restarts the election timer with a new random timeout. */
-export function resetElectionTimer(state: SemisyncState): void {
-  state.electionElapsed = 0;
-  state.electionTimeout = state.options.prng.between(...state.options.electionTicks);
 }
 
 /** The summary of the local log that this member sends with a promise. */

@@ -30,10 +30,6 @@ export class PieceWriter {
     return this.#body.at;
   }
 
-  get count(): number {
-    return this.#count;
-  }
-
   add(key: KeyString, item: DottedItem): void {
     this.#body.varint(key.length);
     this.#body.text(key);

@@ -1,5 +1,4 @@
 import { parseGroupId, type GroupId, type ReplicaId } from '../../base/brand.js';
-import type { Clock } from '../../base/clock.js';
 import { PEER_CAPABILITY, peerSupports } from '../../base/releases.js';
 import type { Scheduler } from '../../base/scheduler.js';
 import { NO_LIBRARIES } from '../../commands/libraries.js';
@@ -12,8 +11,8 @@ import type { Transport, TransportHandlers } from '../../transport/transport.js'
 import { Accounts } from '../accounts/accounts.js';
 import { SizeReports, SIZES_GROUP } from '../accounts/size-reports.js';
 import { Departure } from '../departure.js';
-import { isLeaderless, type AnyMember, type MemberMap } from '../groups/any-member.js';
-import { groupsOfTopology, membershipsOf, type MemberStart } from '../groups/groups.js';
+import { isLeaderless, type AnyMember } from '../groups/any-member.js';
+import { groupsOfTopology, membershipsOf } from '../groups/groups.js';
 import type { LeaderlessMember } from '../groups/leaderless/member.js';
 import type { ControlHost } from '../groups/member-factory.js';
 import type { RaftMember } from '../groups/raft/member.js';
@@ -36,7 +35,7 @@ import { Leadership } from './leaders/leadership.js';
 import { KeptNumbers, NUMBERS_GROUP } from './catalog/kept-numbers.js';
 import { MemberHeaps } from './members/member-heaps.js';
 import { NoteKeeper } from './founding/note-keeper.js';
-import { Repair } from './repair/repair.js';
+import { Repair, type MemberHost } from './repair/repair.js';
 import { copiesOf } from './placement/first-placement.js';
 import { SYSTEM_GROUP } from './metadata/records.js';
 import { SYSTEM_CONFIG, SystemGroup, type SystemGroupOptions } from './metadata/system-group.js';
@@ -50,21 +49,11 @@ import { controlTasks } from './tasks.js';
 const HURRY_MS = 5000;
 
 /** The services of the replica's event loop that the control plane uses. None of the functions is called before `openGroups`. */
-export interface EventLoop {
-  readonly members: MemberMap;
-  readonly clock: Clock;
+export interface EventLoop extends MemberHost {
   readonly scheduler: Scheduler;
   readonly startedMs: number;
   /** The cluster time, in milliseconds since 1970. */
   clusterMs(): number;
-  create(group: GroupId, config: KeyspaceConfig, start: MemberStart): AnyMember;
-  /** Stops scheduling a member that is stopped or replaced, or could not be created. */
-  forget(group: GroupId): void;
-  send(group: GroupId, message: EngineMessage): void;
-  /** Runs an action outside a turn; an exception stops the replica. */
-  guarded(action: () => void): void;
-  /** Ends an idle period. */
-  wake(): void;
   /** Counts the forwarded requests that await a response. */
   forwarded(): number;
   /** Called before a member of a keyspace that the metadata names is created. */

@@ -64,12 +64,6 @@ export class SimulatedInode {
     return this.#seen.size;
   }
 
-  get unsyncedBytes(): number {
-    let total = 0;
-    for (const change of this.#pending) total += change.kind === 'write' ? change.bytes.length : 0;
-    return total;
-  }
-
   read(target: Uint8Array, position: number): number {
     const available = Math.max(0, this.#seen.size - position);
     const count = Math.min(available, target.length);

@@ -8,6 +8,7 @@ import { elementsOf, isExpiringField, needsOrder } from '../../kv/collections/ch
 import { contentOfChain, type NamedSummary } from './chain-summary.js';
 import { naming } from '../shared/files/file-error.js';
 import { chunksOf, withFiles } from '../shared/files/input-file.js';
+import { utcText } from '../../base/time-text.js';
 
 /** An input file and its name in errors, which differ for a temporary copy. */
 export interface NamedFile {
@@ -46,21 +47,17 @@ function notContinued(why: string): KvorumError {
   return new KvorumError('backup_not_continued', why);
 }
 
-function instant(ms: number): string {
-  return new Date(ms).toISOString();
-}
-
 function checkOrder(name: string, { continues }: BackupSummary, before: NamedSummary | null): void {
   if (before === null) {
     if (continues === undefined) return;
-    const missing = `the backup of ${instant(continues.taken_at_ms)}`;
+    const missing = `the backup of ${utcText(continues.taken_at_ms)}`;
     throw notContinued(`${name} is an increment: name ${missing}, which it continues, before it`);
   }
   if (continues === undefined) {
     throw notContinued(`${name} is a full backup, and continues none: name it first, or alone`);
   }
   if (continues.sha256 === before.sha256) return;
-  const [wanted, given] = [instant(continues.taken_at_ms), instant(before.taken_at_ms)];
+  const [wanted, given] = [utcText(continues.taken_at_ms), utcText(before.taken_at_ms)];
   throw notContinued(`${name} continues the backup of ${wanted}, and not ${before.name}, which is of ${given}`);
 }
 

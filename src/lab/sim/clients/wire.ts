@@ -59,11 +59,6 @@ export class ClientWire {
     this.#observers = options.observers;
   }
 
-  /** The highest revision that was acknowledged to any client. */
-  get acknowledgedRevision(): number {
-    return this.#acknowledged;
-  }
-
   /** Notifies clients that the connection to a replica broke. */
   get observer(): Observer {
     return this.#clientNetwork.observer;

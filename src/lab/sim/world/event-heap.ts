@@ -14,10 +14,6 @@ export interface TimedEvent {
 export class EventHeap {
   readonly #events: TimedEvent[] = [];
 
-  get size(): number {
-    return this.#events.length;
-  }
-
   peek(): TimedEvent | undefined {
     return this.#events[0];
   }

@@ -265,10 +265,6 @@ export class RuntimeKeyspaces implements SystemControl {
     return await this.#ready(name);
   }
 
-  setMaxBytes(name: string, maxBytes: number): Promise<Keyspace> {
-    return this.setBound(name, { maxBytes });
-  }
-
   async setBound(name: string, change: BoundOptions): Promise<Keyspace> {
     await this.#catchUp();
     const { topology } = this.#options;

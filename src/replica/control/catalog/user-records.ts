@@ -3,7 +3,7 @@ import type { KnownUsers, Token, User } from '../../../access/users.js';
 import type { Revision } from '../../../base/brand.js';
 import { LIMITS } from '../../../base/limits.js';
 import type { Item, KvReader, Operation } from '../../../kv/types.js';
-import { textOf } from '../metadata/records.js';
+import { parse, textOf } from '../metadata/records.js';
 
 const USER_PREFIX = 'user/';
 const TOKEN_PREFIX = 'token/';
@@ -35,10 +35,6 @@ function under(reader: KvReader, prefix: string): readonly Item[] {
     start = page.next;
   }
   return found;
-}
-
-function parse(item: Item): unknown {
-  return JSON.parse(textOf(item));
 }
 
 export interface UserChange {

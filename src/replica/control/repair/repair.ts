@@ -41,28 +41,32 @@ import { isDamage } from '../../damage-errors.js';
 /** The interval at which set-aside files give way to a disk that fills up. */
 const PRUNE_MS = 2000;
 
-/** The parts of the replica that self-repair drives. They are used only after the replica is constructed. */
-export interface RepairHost {
+/** The services with which the replica's event loop runs members. */
+export interface MemberHost {
   readonly members: MemberMap;
   readonly clock: Clock;
+  create(group: GroupId, config: KeyspaceConfig, start: MemberStart): AnyMember;
+  /** Stops scheduling a member that is stopped or replaced, or could not be created. */
+  forget(group: GroupId): void;
+  send(group: GroupId, message: EngineMessage): void;
+  /** Runs an action outside a turn; an exception stops the replica. */
+  guarded(action: () => void): void;
+  /** Ends an idle period. */
+  wake(): void;
+}
+
+/** The parts of the replica that self-repair drives. They are used only after the replica is constructed. */
+export interface RepairHost extends MemberHost {
   readonly leadership: Leadership;
   level(): ClusterLevel;
   admission(): ClusterAdmission;
   system(): SystemGroup | null;
   /** The number of replicas that hold each partition of the keyspace. */
   copiesOf(config: KeyspaceConfig): number;
-  create(group: GroupId, config: KeyspaceConfig, start: MemberStart): AnyMember;
-  /** Stops scheduling a member that is stopped or replaced, or could not be created. */
-  forget(group: GroupId): void;
   /** Reports to a new member which peers are connected. */
   connected(member: AnyMember): void;
-  send(group: GroupId, message: EngineMessage): void;
   /** The group's name in messages to the peer; null if the peer is not a member. */
   nameFor(peer: ReplicaId, group: GroupId): GroupId | null;
-  /** Runs an action outside a turn; an exception stops the replica. */
-  guarded(action: () => void): void;
-  /** Ends an idle period. */
-  wake(): void;
   /** Called when a member was replaced, or has begun or ceased to serve. */
   onChanged(): void;
   /** Called when a damaged member was halted. */

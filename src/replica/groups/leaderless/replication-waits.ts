@@ -28,10 +28,6 @@ export class ReplicationWaits {
     this.#step = step;
   }
 
-  get size(): number {
-    return this.#waiting.size;
-  }
-
   /** Starts a wait. `onEnd` is called exactly once, and synchronously only if the member has stopped. */
   start(dots: readonly Dot[], need: Requirement, deadlineMs: number, onEnd: (end: WaitOutcome) => void): void {
     assert(dots.length > 0, 'a replication wait names at least one write');

@@ -1,5 +1,5 @@
 import type { Addresses } from '../../../base/addresses.js';
-import type { ReplicaId } from '../../../base/brand.js';
+import { parseGroupId, type ReplicaId } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { MembershipPair } from '../../../engines/raft/membership.js';
 import { copyOfValue } from '../../../kv/byte-writer.js';
@@ -37,7 +37,9 @@ export interface OrderedKeyspaceOptions extends GroupKeyspaceOptions {
 }
 
 /** The part of a raft or semisync member that its keyspace uses. */
-interface KeyspaceMember {
+interface KeyspaceMember extends Pick<KeyspaceStatus, 'checkpointIndex' | 'group' | 'revision'> {
+  readonly dataBytes: number;
+  readonly evictor: { readonly status: KeyspaceStatus['bound'] } | null;
   readonly writes: {
     put(key: ValueRef, value: PutValue, waiter: WriteWaiter, token: number): void;
     call(call: LightCall, waiter: WriteWaiter, token: number): void;
@@ -192,10 +194,23 @@ export abstract class OrderedKeyspace extends GroupKeyspace {
     return this.#member.reader;
   }
 
-  protected get keyCount(): Pick<KeyspaceStatus, 'keys' | 'isCounting'> {
-    const { reader } = this;
-    const keys = reader.sizeEstimate ?? reader.size;
-    return reader.isSettled === false ? { keys, isCounting: true } : { keys };
+  protected statusWith(engine: KeyspaceStatus['engine']): KeyspaceStatus {
+    const { checkpointIndex, dataBytes, evictor, group, reader, revision } = this.#member;
+    return {
+      ...parseGroupId(group),
+      group,
+      engine,
+      revision,
+      keys: reader.sizeEstimate ?? reader.size,
+      ...(reader.isSettled === false && { isCounting: true }),
+      featureLevel: reader.level,
+      expiredKeys: reader.expiredKeys,
+      expiredFields: reader.expiredFields,
+      evictedKeys: reader.evictedKeys,
+      bound: evictor?.status,
+      checkpointIndex,
+      dataBytes,
+    };
   }
 
   get feed(): ChangeFeed {

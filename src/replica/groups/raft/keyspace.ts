@@ -1,4 +1,4 @@
-import { parseGroupId, type LogIndex, type ReplicaId, type Revision } from '../../../base/brand.js';
+import { type LogIndex, type ReplicaId, type Revision } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { Scheduler } from '../../../base/scheduler.js';
 import type { KvReader } from '../../../kv/types.js';
@@ -116,20 +116,7 @@ export class RaftKeyspace extends OrderedKeyspace {
   }
 
   status(): KeyspaceStatus {
-    return {
-      ...parseGroupId(this.#member.group),
-      group: this.#member.group,
-      engine: this.#member.raft.status(),
-      revision: this.#member.revision,
-      ...this.keyCount,
-      featureLevel: this.reader.level,
-      expiredKeys: this.#member.reader.expiredKeys,
-      expiredFields: this.#member.reader.expiredFields,
-      evictedKeys: this.#member.reader.evictedKeys,
-      bound: this.#member.evictor?.status,
-      checkpointIndex: this.#member.checkpointIndex,
-      dataBytes: this.#member.dataBytes,
-    };
+    return this.statusWith(this.#member.raft.status());
   }
 
   transferLeader(target: ReplicaId | null): Promise<ReplicaId> {

@@ -1,4 +1,4 @@
-import { parseGroupId, type ReplicaId } from '../../../base/brand.js';
+import { type ReplicaId } from '../../../base/brand.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { SemisyncStatus } from '../../../engines/semisync/semisync.js';
 import type {
@@ -136,20 +136,7 @@ export class SemisyncKeyspace extends OrderedKeyspace {
   }
 
   status(): KeyspaceStatus {
-    return {
-      ...parseGroupId(this.#member.group),
-      group: this.#member.group,
-      engine: this.#member.core?.status() ?? NO_STATUS,
-      revision: this.#member.revision,
-      ...this.keyCount,
-      featureLevel: this.reader.level,
-      expiredKeys: this.#member.reader.expiredKeys,
-      expiredFields: this.#member.reader.expiredFields,
-      evictedKeys: this.#member.reader.evictedKeys,
-      bound: this.#member.evictor?.status,
-      checkpointIndex: this.#member.checkpointIndex,
-      dataBytes: this.#member.dataBytes,
-    };
+    return this.statusWith(this.#member.core?.status() ?? NO_STATUS);
   }
 
   /** Semisync has no leadership transfer, so this succeeds only as a promotion of the local member. */

@@ -87,10 +87,6 @@ export class LeaderlessFacts implements Observer {
     return known;
   }
 
-  get replicas(): Iterable<readonly [ReplicaId, Known]> {
-    return this.#known;
-  }
-
   /** The members whose current disks hold `dot`. */
   holders(dot: Dot): ReplicaId[] {
     return [...this.#known].filter(([, { image, before }]) => (before ?? image).covers(dot)).map(([id]) => id);
@@ -104,11 +100,6 @@ export class LeaderlessFacts implements Observer {
   /** True if the member holds the dot, or held it on a disk that it has since lost. */
   everHeld(id: ReplicaId, { origin, seq }: Dot): boolean {
     return (this.of(id).ever.get(origin) ?? 0) >= seq;
-  }
-
-  /** True if the replica's disk was rolled back and it cannot know that yet. */
-  isUnaware(id: ReplicaId): boolean {
-    return this.#rollbacks.isUnaware(id);
   }
 
   /** Throws Inconclusive if the origin's replica was rolled back and cannot know what it announced before. */

@@ -39,11 +39,6 @@ export class Rollbacks {
     if (newer !== undefined && answers >= newer) this.#unaware.delete(from);
   }
 
-  /** True if the replica cannot know that its disk lost data. */
-  isUnaware(id: ReplicaId): boolean {
-    return this.#unaware.has(id);
-  }
-
   /** Throws Inconclusive if an unaware replica has reused a dot. */
   onReused(origin: OriginId): void {
     const owner = replicaOf(origin);

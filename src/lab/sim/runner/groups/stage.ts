@@ -97,8 +97,6 @@ export class GroupsStage extends FaultStage implements Stage {
     return view.groups.length === 0 ? null : view.leader(pick(prng, view.groups));
   }
 
-
-
   crash(process: SimProcess, loss: CrashLoss, restartMs: number): void {
     this.supervisor.crash(process, loss, restartMs);
   }

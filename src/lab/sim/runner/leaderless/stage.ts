@@ -48,8 +48,6 @@ export class LeaderlessStage extends FaultStage implements Stage {
     return null;
   }
 
-
-
   crash(process: SimProcess, loss: CrashLoss, restartMs: number): void {
     this.supervisor.crash(process, loss, restartMs);
     this.atlas.wipeIfBroken(process);

@@ -50,7 +50,6 @@ export class RaftStage extends FaultStage implements Stage {
     return this.#view.members();
   }
 
-
   /** Does nothing: Raft messages carry no clocks, and receivers validate them by term. */
   forge(): void {}
 

@@ -117,8 +117,6 @@ export class SemisyncStage extends FaultStage implements Stage {
     return newestLeader(running) ?? null;
   }
 
-
-
   crash(process: SimProcess, loss: CrashLoss, restartMs: number): void {
     this.supervisor.crash(process, loss, restartMs);
     this.atlas.wipeIfBroken(process);

@@ -4,6 +4,7 @@ import { silentLogger } from '../../../../../src/base/logger.js';
 import type { CompareRequest, CompareResponse } from '../../../../../src/engines/log/comparison.js';
 import type { EngineMessage } from '../../../../../src/engines/messages.js';
 import { LogCheck, type CheckedMessage } from '../../../../../src/replica/groups/ordered/log-check.js';
+import type { LogStatus } from '../../../../../src/engines/engine.js';
 
 interface Side {
   /** The id of term 2, which has the entries 1 to 3. */
@@ -11,7 +12,7 @@ interface Side {
   readonly forcedTerm?: number;
 }
 
-function sideOf(name: string, role: string, { forcedTerm = 0, id }: Side) {
+function sideOf(name: string, role: LogStatus['role'], { forcedTerm = 0, id }: Side) {
   const seen = {
     sent: [] as (CompareRequest | CompareResponse)[],
     delivered: [] as EngineMessage[],
@@ -39,7 +40,7 @@ function sideOf(name: string, role: string, { forcedTerm = 0, id }: Side) {
 }
 
 /** The member b, whose term 2 has the id 7, and its peer a. */
-function meet(peer: Side, role = 'leader') {
+function meet(peer: Side, role: LogStatus['role'] = 'leader') {
   const [a, b] = [sideOf('a', role, peer), sideOf('b', 'follower', { id: 7 })];
   const exchange = (): void => {
     for (const request of b.sent.splice(0)) a.check.onRequest(request as CompareRequest);
