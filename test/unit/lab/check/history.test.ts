@@ -6,7 +6,7 @@ import { createModel } from '../../../../src/lab/check/model.js';
 import type { Operation } from '../../../../src/lab/check/operation.js';
 import { exactly } from '../../../fixtures/patterns.js';
 import { randomHistory } from './random-history.js';
-import { parseHistory } from './fixtures.js';
+import { fixtures, op, parseHistory, toNdjson } from './fixtures.js';
 
 const GOOD = { client: 1, op: 'put', key: 'k', value: 'v', call: 1, return: 2, ok: true };
 
@@ -176,4 +176,10 @@ t.test('times that a recorder has rounded are noticed', async (t) => {
   t.equal(wereRounded(parseHistory(text(1_734_557_600_123_456_789n, 90n, true))), true);
   t.equal(wereRounded(parseHistory(text(1_734_557_600_123_456_768n, 90n))), false);
   t.equal(wereRounded(parseHistory(text(0n, 256n))), false);
+});
+
+t.test('a written history is read back unchanged, with sessions and versions (rule D5)', async (t) => {
+  for (const { name, operations } of fixtures()) t.strictSame(parseHistory(toNdjson(operations)), operations, name);
+  const put = op([0, 1], { kind: 'put', client: 'c', session: 2, value: 'a', version: [7, 'n1'] });
+  t.hasStrict(JSON.parse(toNdjson([put])), { client: 'c', session: 2, op: 'put', version: [7, 'n1'] });
 });
