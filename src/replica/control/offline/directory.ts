@@ -1,6 +1,6 @@
 import { join } from 'node:path';
 import { parseGroupId, parseOriginLog, replicaId, type GroupId, type ReplicaId } from '../../../base/brand.js';
-import { KvorumError } from '../../../base/errors/error.js';
+import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
 import { CheckpointDirectory, groupsWithCheckpoints, lmdbDirectories } from '../../../storage/checkpoint-directory.js';
 import { DATA_DIR, lockDataDirectory } from '../../../storage/data-directory.js';
 import { spaceLeft } from '../../../storage/disk-limits.js';
@@ -12,6 +12,7 @@ import {
   writeIdentity,
   type IdentityFile,
 } from '../../../storage/identity.js';
+import { isDiskFull, withMachineCause } from '../../../storage/machine-failure.js';
 import { nodeFileSystem } from '../../../storage/node-file-system.js';
 import type { CheckpointMark, CheckpointStore, RecoveredGroup } from '../../../storage/storage.js';
 import { replayLog, type Replay } from '../../../storage/wal/replay.js';
@@ -42,7 +43,8 @@ export class StoppedDirectory {
 
   /**
    * Locks and opens the directory for a change, and migrates its LMDB checkpoints. Throws usage, data_dir_locked,
-   * data_dir_mismatch, data_dir_newer, log_corrupt, checkpoint_corrupt or storage_failed, and then leaves nothing open.
+   * data_dir_mismatch, data_dir_newer, log_corrupt, checkpoint_corrupt, disk_full or storage_failed, and then leaves
+   * nothing open.
    */
   static open(dir: string, fs: FileSystem = nodeFileSystem): Promise<StoppedDirectory> {
     return StoppedDirectory.#lock(dir, fs, 'change');
@@ -90,7 +92,7 @@ export class StoppedDirectory {
     } catch (error) {
       for (const store of opened.values()) await store.close();
       release();
-      throw error;
+      throw isKvorumError(error) && isDiskFull(error) ? withMachineCause(error) : error;
     }
   }
 

@@ -1,4 +1,14 @@
-import { cpSync, existsSync, readdirSync, readFileSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
+import fs, {
+  cpSync,
+  existsSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  truncateSync,
+  writeFileSync,
+} from 'node:fs';
+import { syncBuiltinESMExports } from 'node:module';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
@@ -198,4 +208,21 @@ t.test('a stopped directory of a later format is refused', async (t) => {
   const identity = readIdentity(nodeFileSystem, dir);
   if (identity !== null) writeIdentity(nodeFileSystem, dir, { ...identity, formatVersion: 4 });
   await t.rejects(StoppedDirectory.open(dir), { code: exactly('data_dir_newer') });
+});
+
+t.test('an offline command without room for the copy reports a full disk, and not a failed one', async (t) => {
+  const dir = testDirectory(t);
+  await createLegacyDirectory(optionsAt(dir));
+  await writeLmdb(join(checkpointDir(dir, groupId('small', 0)), 'gen-1.mdb'), markAt(1), puts(0, 100, 'small', 4000));
+  const [before, { statfsSync }] = [filesIn(dir), fs];
+  Object.assign(fs, { statfsSync: (path: string) => Object.assign(statfsSync(path), { bavail: 0 }) });
+  syncBuiltinESMExports();
+  t.teardown(() => {
+    Object.assign(fs, { statfsSync });
+    syncBuiltinESMExports();
+  });
+  const full = { code: exactly('disk_full'), message: /and 0 MiB are free/ };
+  await t.rejects(StoppedDirectory.read(dir), full);
+  await t.rejects(StoppedDirectory.open(dir), full);
+  t.strictSame(filesIn(dir), before);
 });
