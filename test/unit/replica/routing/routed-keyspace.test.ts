@@ -1,6 +1,8 @@
 import t from 'tap';
 import { HeldRequests } from '../../../../src/replica/held-requests.js';
 import { replicaId } from '../../../../src/base/brand.js';
+import type { Command } from '../../../../src/kv/types.js';
+import { PartitionedKeyspace } from '../../../../src/replica/routing/partitioned/keyspace.js';
 import { RoutedKeyspace } from '../../../../src/replica/routing/routed-keyspace.js';
 import type { WriteWaiter } from '../../../../src/replica/router.js';
 import { FakeKeyspace } from '../../../fixtures/fake-keyspace.js';
@@ -46,4 +48,19 @@ t.test('a light call does not overtake the requests that a split holds', async (
   t.ok(isTaken());
   keyspace.hold();
   t.notOk(isTaken(), 'the call is left to submit');
+});
+
+t.test('a script that the first split holds is confined to its partition afterwards', async (t) => {
+  const { scheduler } = virtualTime();
+  const group = (): FakeKeyspace => new FakeKeyspace('default', replicaId('n1'), []);
+  const keyspace = new RoutedKeyspace(group(), { scheduler, heldRequests: new HeldRequests(scheduler), holdMs: 1000 });
+  keyspace.hold();
+  const args = ["return redis.call('INCR', 'undeclared')", '1', 'declared'].map((word) => Buffer.from(word));
+  const calls = { list: [{ name: 'eval', args }], keyBytes: 100, valueBytes: 100 };
+  keyspace.submit({ operations: [], calls }, {} as never, 0);
+  const submitted = await new Promise<Command>((submit) => {
+    const children = [group(), group()].map((child) => Object.assign(child, { submit }));
+    keyspace.release(new PartitionedKeyspace({ name: 'default' }, children));
+  });
+  t.equal(submitted.calls?.isPartition, true);
 });
