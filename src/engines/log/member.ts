@@ -82,9 +82,9 @@ export interface MemberView {
   entryAt(index: LogIndex): Entry;
 }
 
-interface LoggedState extends MemberState {
+export interface LoggedState extends MemberState {
   readonly log: RaftLog;
-  readonly persistence: { readonly persistedIndex: LogIndex };
+  readonly persistence: { readonly persistedIndex: LogIndex; readonly durableTerm: Term };
 }
 
 /** The accessors of `MemberView` that only read the state. */

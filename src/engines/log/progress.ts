@@ -46,6 +46,12 @@ export abstract class LogProgress<Other extends string> {
     this.inflight = new InflightWindow(window.messages, window.bytes);
   }
 
+  /** The stream of the checkpoint at `index` has ended. After a failure a heartbeat response is awaited, to avoid a tight loop of snapshots. */
+  onSnapshotSent(index: LogIndex, ok: boolean): void {
+    this.becomeProbe(indexAfter(ok && index > this.match ? index : this.match));
+    if (!ok) this.paused = true;
+  }
+
   becomeProbe(next: LogIndex = indexAfter(this.match)): void {
     assert(next > this.match, 'A3: next stays above match');
     this.begin('probe', next);

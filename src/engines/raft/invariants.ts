@@ -1,6 +1,13 @@
 import { assert } from '../../base/assert.js';
-import { indexAfter, type LogIndex, type ReplicaId, type Term } from '../../base/brand.js';
-import type { Entry } from './messages.js';
+import type { LogIndex, ReplicaId } from '../../base/brand.js';
+import {
+  checkFollowers,
+  checkHistory,
+  checkPointers,
+  checkTail,
+  createLogMemory,
+  type LogMemory,
+} from '../log/invariants.js';
 import type { PlacedMembership } from './membership.js';
 import { faultOf, mayFollow } from './membership-rules.js';
 import { isSettled } from './quiescence.js';
@@ -8,35 +15,16 @@ import { isJoint, isVoter } from './quorum.js';
 import { leaseValid } from './read-index.js';
 import { membershipOf, type RaftState } from './state.js';
 
-/** Number of entries at the log's tail whose order is checked; new entries are always among them. */
-const TAIL_ENTRIES = 16;
-
-/** State seen by the previous check, for invariants about change over time. */
-export interface InvariantMemory {
-  term: Term;
+export interface InvariantMemory extends LogMemory {
   vote: ReplicaId | null;
-  commit: LogIndex;
   /** The latest membership checked, so that each is checked once; null before the first. */
   latest: PlacedMembership | null;
   committedMembership: LogIndex;
-  /** The term that this member led at the previous check, or null; `ledLastIndex` is its last index then. */
-  ledTerm: Term | null;
-  ledLastIndex: LogIndex;
-  /** The last entry at the previous order check. Entries are immutable, so an unchanged tail needs no new check. */
-  tail: Entry | null;
 }
 
 export function createInvariantMemory(state: RaftState): InvariantMemory {
-  return {
-    term: state.term,
-    vote: state.vote,
-    commit: state.commit,
-    latest: null,
-    committedMembership: state.memberships.committed.index,
-    ledTerm: null,
-    ledLastIndex: state.log.lastIndex,
-    tail: null,
-  };
+  const committedMembership = state.memberships.committed.index;
+  return { ...createLogMemory(state), vote: state.vote, latest: null, committedMembership };
 }
 
 /** Checks all invariants that hold between events; throws InvariantViolation. Constant work per peer. */
@@ -56,30 +44,10 @@ export function checkInvariants(state: RaftState, memory: InvariantMemory): void
 export function checkAlways(state: RaftState, memory: InvariantMemory): void {
   checkPointers(state);
   checkRole(state);
+  if (state.term === memory.term && memory.vote !== null)
+    assert(state.vote === memory.vote, 'a vote is never changed within a term');
+  memory.vote = state.vote;
   checkHistory(state, memory);
-}
-
-/** Checks the log pointers, as openraft does: base <= applied <= handed out <= commit <= last; persisted <= last. */
-function checkPointers(state: RaftState): void {
-  const { log, applied, handedOut, commit, persistence } = state;
-  assert(log.baseIndex <= applied, 'no entry is compacted before it is applied');
-  assert(applied <= handedOut, 'no entry is applied before it is handed out');
-  assert(handedOut <= commit, 'no entry is handed out before it is committed');
-  assert(commit <= log.lastIndex, 'C4: commit is within the log');
-  assert(persistence.persistedIndex <= log.lastIndex, 'the persisted index is within the log');
-  assert(persistence.durableTerm <= state.term, 'the durable term does not exceed the current term');
-  assert(log.lastTerm <= state.term, 'no entry is newer than the current term');
-}
-
-function checkTail({ log }: RaftState, memory: InvariantMemory): void {
-  const last = log.lastIndex > log.baseIndex ? log.at(log.lastIndex) : null;
-  if (last !== null && last === memory.tail) return;
-  memory.tail = last;
-  const from = Math.max(log.firstIndex, log.lastIndex - TAIL_ENTRIES) as LogIndex;
-  for (let at = from; at <= log.lastIndex; at = indexAfter(at)) {
-    assert(log.at(at).index === at, 'the log has no gaps');
-    assert((log.termOf(indexAfter(at, -1)) ?? 0) <= log.at(at).term, 'terms never decrease along the log');
-  }
 }
 
 function checkRole(state: RaftState): void {
@@ -120,16 +88,7 @@ function checkProgress(state: RaftState): void {
       'a leader tracks only members and departing members',
     );
   }
-  for (const progress of state.progress.values()) {
-    assert(progress.next > progress.match, 'A3: next stays above match');
-    assert(progress.match <= state.log.lastIndex, 'no match index is beyond the log of the leader');
-    assert(progress.next <= state.log.lastIndex + 1, 'no next index is beyond the end of the log');
-    assert(
-      progress.state === 'replicate' || progress.inflight.count === 0,
-      'only the replicate state has appends in flight',
-    );
-    assert(progress.ackedRound <= state.reads.lastRound, 'no round is acknowledged before it began');
-  }
+  checkFollowers(state, state.progress.values(), state.reads.lastRound);
 }
 
 /**
@@ -179,20 +138,4 @@ function checkQuiescence(state: RaftState): void {
   );
   assert(!leaseValid(state), 'L4: a quiescent leader has no lease');
   assert(isSettled(state), 'a quiescent member is caught up and has no pending work');
-}
-
-function checkHistory(state: RaftState, memory: InvariantMemory): void {
-  assert(state.term >= memory.term, 'terms never go back');
-  assert(state.commit >= memory.commit, 'C4: commit never moves back');
-  if (state.term === memory.term && memory.vote !== null) {
-    assert(state.vote === memory.vote, 'a vote is never changed within a term');
-  }
-  if (state.role === 'leader' && memory.ledTerm === state.term) {
-    assert(state.log.lastIndex >= memory.ledLastIndex, 'a leader only appends to its log (Raft paper §5.3)');
-  }
-  memory.term = state.term;
-  memory.vote = state.vote;
-  memory.commit = state.commit;
-  memory.ledTerm = state.role === 'leader' ? state.term : null;
-  memory.ledLastIndex = state.log.lastIndex;
 }

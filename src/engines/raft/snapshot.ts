@@ -1,5 +1,5 @@
 import { assert } from '../../base/assert.js';
-import { indexAfter, type LogIndex, type ReplicaId } from '../../base/brand.js';
+import type { LogIndex, ReplicaId } from '../../base/brand.js';
 import { commitTo } from './commit.js';
 import { followLeader, noteLeaderCommit, sendAppendResponse } from './follower.js';
 import { markForwardsUncertain } from './forwards.js';
@@ -72,9 +72,5 @@ export function onSnapshotSent(state: RaftState, peer: ReplicaId, index: LogInde
   const progress = state.progress.get(peer);
   if (progress === undefined || progress.state !== 'snapshot') return;
   assert(index <= state.log.lastIndex, 'a leader streams a checkpoint of its own log');
-  if (ok) progress.becomeProbe(indexAfter(index > progress.match ? index : progress.match));
-  else {
-    progress.becomeProbe();
-    progress.paused = true; // Wait for a heartbeat response, to avoid a tight loop of snapshots.
-  }
+  progress.onSnapshotSent(index, ok);
 }

@@ -107,9 +107,5 @@ export function onSnapshotSent(state: SemisyncState, peer: ReplicaId, index: Log
   if (progress === undefined || progress.state !== 'fullsync') return;
   assert(index <= state.log.lastIndex, 'a leader streams a checkpoint of its own log');
   progress.replaces = false;
-  if (ok) progress.becomeProbe(indexAfter(index > progress.match ? index : progress.match));
-  else {
-    progress.becomeProbe();
-    progress.paused = true; // Wait for a heartbeat response, to avoid a tight loop of snapshots.
-  }
+  progress.onSnapshotSent(index, ok);
 }
