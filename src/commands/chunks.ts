@@ -15,7 +15,7 @@
  */
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
 import { assertDefined } from '../base/assert.js';
-import { addElements, holdsAll, readChunk, type ChunkCursor } from '../kv/collections/chunk-copy.js';
+import { addElements, readChunk, type ChunkCursor } from '../kv/collections/chunk-copy.js';
 import {
   elementsOf,
   isExpiringField,
@@ -140,13 +140,11 @@ function load(tx: Transaction, target: LoadTarget, chunk: CollectionChunk): Load
   return 'loaded';
 }
 
-function loadInPlace(tx: Transaction, target: LoadTarget, chunk: CollectionChunk): LoadOutcome {
-  const { id, key, replaces, staging } = target;
+function loadInPlace(tx: Transaction, { id, key, replaces }: LoadTarget, chunk: CollectionChunk): LoadOutcome {
   const { expiresAtMs, index, isLast, type } = chunk;
   const [marks, present] = [tx.loadMarks, tx.get(key)];
-  const next = present?.type === type && !isWhole(chunk) ? (marks?.nextChunk(key, id) ?? 0) : 0;
-  if (marks === undefined || (next === 0 && !isWhole(chunk) && tx.has(staging)))
-    return loadInPlaceOf05(tx, target, chunk);
+  if (marks === undefined) throw new CommandAborted('ERR The keyspace does not merge');
+  const next = present?.type === type && !isWhole(chunk) ? marks.nextChunk(key, id) : 0;
   if (next === COMPLETE) return 'loaded';
   if (expiresAtMs !== null && expiresAtMs <= expiryTimeOf(tx)) {
     if (next > 0) remove(tx, key);
@@ -159,35 +157,6 @@ function loadInPlace(tx: Transaction, target: LoadTarget, chunk: CollectionChunk
   tx.store(collection);
   if (!isWhole(chunk)) marks.markLoad(key, id, isLast ? COMPLETE : index + 1);
   if (!isLast) return 'staged';
-  if (expiresAtMs !== null) tx.setExpiry(key, expiresAtMs);
-  tx.notify(RESTORED, key);
-  return 'loaded';
-}
-
-/** A load that has begun below feature level 5 counts its chunks in the staging key. */
-function loadInPlaceOf05(tx: Transaction, { key, replaces, staging }: LoadTarget, chunk: CollectionChunk): LoadOutcome {
-  const { expiresAtMs, index, isLast, type } = chunk;
-  const progress = isWhole(chunk) ? null : tx.get(staging);
-  const next = progress === null ? 0 : Number(stringOf(progress.source.subarray(progress.start, progress.end)));
-  if (expiresAtMs !== null && expiresAtMs <= expiryTimeOf(tx)) {
-    if (next > 0) for (const each of [key, staging]) remove(tx, each);
-    return 'expired';
-  }
-  if (index < next) return 'staged';
-  const present = tx.get(key);
-  if (index === 0 && present !== null && !replaces) return 'exists';
-  if (index > 0 && present?.type !== type) return 'lost';
-  const collection = index === 0 ? tx.create(key, type) : assertDefined(tx.collection(key, type), 'the key exists');
-  // After the last chunk, only the contents tell a repetition from a gap. They are written again, since they may be the
-  // former contents, which the first chunk has cleared at another replica.
-  if (index > next && (next > 0 || !holdsAll(collection, decoded(chunk)))) return 'lost';
-  add(tx, collection, chunk);
-  tx.store(collection);
-  if (!isLast) {
-    if (index === next) tx.put(staging, latin1ToBytes(String(index + 1)), ttlStartOf(tx) + STAGING_MS);
-    return 'staged';
-  }
-  if (next > 0) remove(tx, staging);
   if (expiresAtMs !== null) tx.setExpiry(key, expiresAtMs);
   tx.notify(RESTORED, key);
   return 'loaded';

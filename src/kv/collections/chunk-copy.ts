@@ -173,15 +173,6 @@ export function addElements(collection: Collection, elements: readonly Element[]
   }
 }
 
-/** Whether a hash, set or sorted set has the fields or members of all `elements`. */
-export function holdsAll(collection: Collection, elements: readonly Element[]): boolean {
-  return elements.every((element) => {
-    if (element.kind === 'field') return new Hash(collection, 0).has(element.field);
-    if (element.kind === 'scored') return new SortedSet(collection).scoreOf(element.member) !== null;
-    return element.kind === 'value' && new MemberSet(collection).has(element.value);
-  });
-}
-
 function addScored(
   collection: Collection,
   members: readonly Extract<Element, { kind: 'scored' }>[],

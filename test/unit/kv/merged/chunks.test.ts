@@ -2,7 +2,7 @@ import t from 'tap';
 import { ChunkCutter } from '../../../../src/transfer/backup/format/chunks.js';
 import { abandoning, LOAD_ID_MAX, loadCall } from '../../../../src/commands/chunks.js';
 import type { CollectionChunk } from '../../../../src/kv/collections/chunk.js';
-import { FORMAT_LEVEL, MERGE_LEVEL } from '../../../../src/kv/feature-level.js';
+import { FORMAT_LEVEL } from '../../../../src/kv/feature-level.js';
 import { Group, type Member } from './members.js';
 
 const TARGET = { key: 'k', staging: 'staging', id: LOAD_ID_MAX, replaces: true };
@@ -20,28 +20,22 @@ function load(member: Member, ...chunks: readonly CollectionChunk[]): string {
   return member.run({ operations: [], calls: { list, keyBytes: 9, valueBytes: 9, level: FORMAT_LEVEL } });
 }
 
-for (const level of [MERGE_LEVEL, FORMAT_LEVEL])
-  t.test(
-    `level ${level}: a load replaces its key, whichever chunks are repeated, and at whichever member`,
-    async (t) => {
-      const group = new Group(level);
-      const [a, b, c] = group.members;
-      a.run('sadd k old', 'expire k 100');
-      group.heal();
-      t.equal(load(a, FIRST, LAST, SECOND, FIRST), 'staged lost staged staged');
-      t.equal(load(b, LAST), 'lost', 'the earlier chunks have yet to arrive');
-      group.heal();
-      t.equal(load(b, LAST, SECOND, LAST), `loaded ${level === MERGE_LEVEL ? 'staged' : 'loaded'} loaded`);
-      group.heal();
-      t.strictSame([c.read('smembers k'), c.read('ttl k'), c.reader.size], ['x y z', '-1', 1]);
-    },
-  );
+t.test('a load replaces its key, whichever chunks are repeated, and at whichever member', async (t) => {
+  const group = new Group();
+  const [a, b, c] = group.members;
+  a.run('sadd k old', 'expire k 100');
+  group.heal();
+  t.equal(load(a, FIRST, LAST, SECOND, FIRST), 'staged lost staged staged');
+  t.equal(load(b, LAST), 'lost', 'the earlier chunks have yet to arrive');
+  group.heal();
+  t.equal(load(b, LAST, SECOND, LAST), 'loaded loaded loaded');
+  group.heal();
+  t.strictSame([c.read('smembers k'), c.read('ttl k'), c.reader.size], ['x y z', '-1', 1]);
+});
 
 t.test('an abandoned load leaves no part of its collection', async (t) => {
-  for (const level of [MERGE_LEVEL, FORMAT_LEVEL]) {
-    const [a] = new Group(level).members;
-    t.strictSame([load(a, FIRST, abandoning('set')), a.reader.size], ['staged expired', 0]);
-  }
+  const [a] = new Group().members;
+  t.strictSame([load(a, FIRST, abandoning('set')), a.reader.size], ['staged expired', 0]);
 });
 
 t.test('a load has no key of its own, and continues after a restart and a full sync', async (t) => {
@@ -75,11 +69,4 @@ t.test('a load is lost if its key was replaced, and leaves the new value', async
   a.run('del k', 'sadd k new');
   t.strictSame([load(a, SECOND, abandoning('set')), a.read('smembers k')], ['lost expired', 'new']);
   t.equal(a.reader.stored('k')?.generations.length, 1, 'the mark goes with its generation');
-});
-
-t.test('a load continues across the rise of the feature level', async (t) => {
-  const [a] = new Group(MERGE_LEVEL).members;
-  load(a, FIRST);
-  a.level = FORMAT_LEVEL;
-  t.strictSame([load(a, SECOND, LAST), a.read('scard k'), a.reader.size], ['staged loaded', '3', 1]);
 });
