@@ -1,5 +1,5 @@
 /**
- * Compatibility between versions of Kvorum: the peer protocol, feature level and file formats of each release, and the
+ * Compatibility between versions of Kvorum: the peer protocol and the feature level of each release, and the
  * capabilities that a peer has by its protocol version. Protocol versions between two releases were never shipped, and
  * count as the earlier release.
  */
@@ -13,94 +13,21 @@ export interface Release {
   readonly protocol: number;
   /** The highest feature level (kv/feature-level.ts). */
   readonly level: number;
-  /** The highest format number of each kind of file; 0 if the release has no such file. All lower ones are read too. */
-  readonly formats: Readonly<Record<FileKind, number>>;
 }
 
-/** `leaderless` is the checkpoint of a lww or causal group, and `mergeBatch` an entry of its logs. */
-type FileKind = 'backup' | 'checkpoint' | 'identity' | 'leaderless' | 'log' | 'manifest' | 'mergeBatch';
+export const RELEASE_0_9: Release = { name: '0.9', commit: '35f55927', protocol: 14, level: 8 };
+export const RELEASE_0_10: Release = { name: '0.10', commit: null, protocol: 15, level: 9 };
 
-export const RELEASE_0_1: Release = {
-  name: '0.1',
-  commit: '5daa68d',
-  protocol: 3,
-  level: 0,
-  formats: { identity: 1, log: 1, checkpoint: 1, manifest: 0, backup: 0, leaderless: 1, mergeBatch: 0 },
-};
-export const RELEASE_0_2: Release = {
-  name: '0.2',
-  commit: '4495295b',
-  protocol: 6,
-  level: 0,
-  formats: { ...RELEASE_0_1.formats, log: 2, checkpoint: 2, backup: 2 },
-};
-export const RELEASE_0_3: Release = {
-  name: '0.3',
-  commit: '01c1362b',
-  protocol: 8,
-  level: 2,
-  formats: { ...RELEASE_0_2.formats, identity: 3, checkpoint: 3, manifest: 1, backup: 3 },
-};
-export const RELEASE_0_4: Release = {
-  name: '0.4',
-  commit: 'c9509517',
-  protocol: 9,
-  level: 3,
-  formats: { ...RELEASE_0_3.formats, checkpoint: 4, backup: 4 },
-};
-export const RELEASE_0_5: Release = {
-  name: '0.5',
-  commit: '8d7ca481',
-  protocol: 10,
-  level: 4,
-  formats: { ...RELEASE_0_4.formats, backup: 5, leaderless: 2, mergeBatch: 1 },
-};
-export const RELEASE_0_6: Release = {
-  name: '0.6',
-  commit: 'b405a445',
-  protocol: 11,
-  level: 5,
-  formats: { ...RELEASE_0_5.formats, checkpoint: 5, leaderless: 3, mergeBatch: 2 },
-};
-export const RELEASE_0_7: Release = {
-  name: '0.7',
-  commit: '088b8f38',
-  protocol: 12,
-  level: 6,
-  formats: { ...RELEASE_0_6.formats },
-};
-export const RELEASE_0_8: Release = {
-  name: '0.8',
-  commit: '777a6918',
-  protocol: 13,
-  level: 7,
-  formats: { ...RELEASE_0_7.formats, checkpoint: 6 },
-};
-export const RELEASE_0_9: Release = {
-  name: '0.9',
-  commit: '35f55927',
-  protocol: 14,
-  level: 8,
-  formats: { ...RELEASE_0_8.formats },
-};
-export const RELEASE_0_10: Release = {
-  name: '0.10',
-  commit: null,
-  protocol: 15,
-  level: 9,
-  formats: { ...RELEASE_0_9.formats },
-};
-
-/** All versions, oldest first. */
-export const RELEASES: readonly Release[] = [
-  RELEASE_0_1,
-  RELEASE_0_2,
-  RELEASE_0_3,
-  RELEASE_0_4,
-  RELEASE_0_5,
-  RELEASE_0_6,
-  RELEASE_0_7,
-  RELEASE_0_8,
+/** All versions, oldest first. Those before 0.9 serve only to name a peer that is refused. */
+export const RELEASES: readonly [Release, ...Release[]] = [
+  { name: '0.1', commit: '5daa68d', protocol: 3, level: 0 },
+  { name: '0.2', commit: '4495295b', protocol: 6, level: 0 },
+  { name: '0.3', commit: '01c1362b', protocol: 8, level: 2 },
+  { name: '0.4', commit: 'c9509517', protocol: 9, level: 3 },
+  { name: '0.5', commit: '8d7ca481', protocol: 10, level: 4 },
+  { name: '0.6', commit: 'b405a445', protocol: 11, level: 5 },
+  { name: '0.7', commit: '088b8f38', protocol: 12, level: 6 },
+  { name: '0.8', commit: '777a6918', protocol: 13, level: 7 },
   RELEASE_0_9,
   RELEASE_0_10,
 ];
@@ -117,7 +44,7 @@ export const PROTOCOL_VERSIONS: VersionRange = { min: PREVIOUS_RELEASE.protocol,
 
 /** The release that speaks protocol `version` at most. */
 export function releaseOf(version: number): Release {
-  return RELEASES.findLast(({ protocol }) => protocol <= version) ?? RELEASE_0_1;
+  return RELEASES.findLast(({ protocol }) => protocol <= version) ?? RELEASES[0];
 }
 
 /** An ability of a peer, as the protocol version of the release that introduced it. */

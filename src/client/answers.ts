@@ -99,7 +99,7 @@ export function toItem(body: Body): GetResult {
     version: typeof version === 'string' ? version : Number(version),
     ...(typeof expires_at_ms === 'number' ? { expiresAtMs: expires_at_ms } : {}),
     ...(typeof length === 'number' ? { type: type as CollectionType, length } : {}),
-    ...(Array.isArray(siblings) ? { siblings: (siblings as readonly Body[]).map(toSibling) } : {}),
+    ...(Array.isArray(siblings) ? { siblings: (siblings as readonly Body[]).map(toValue) } : {}),
     ...(typeof context === 'string' ? { context } : {}),
   };
   return Object.defineProperty(item, 'json', JSON_METHOD) as typeof item & Pick<GetResult, 'json'>;
@@ -110,7 +110,7 @@ export function toListedKey(body: Body): ListedKey {
   return listed;
 }
 
-function toSibling(body: Body): NonNullable<GetResult['siblings']>[number] {
+export function toValue(body: Body): NonNullable<GetResult['siblings']>[number] {
   const { bytes, text } = memberBytes(body, 'value');
   return { value: text, valueBytes: bytes };
 }

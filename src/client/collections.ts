@@ -2,7 +2,7 @@
 import { Buffer, isUtf8 } from 'node:buffer';
 import { types } from 'node:util';
 import { KvorumError } from '../base/errors/error.js';
-import { memberBytes, toListedKey, type Body, type CollectionType, type ListedKey } from './answers.js';
+import { memberBytes, toListedKey, toValue, type Body, type CollectionType, type ListedKey } from './answers.js';
 import { nameOf, toBytes, type Bytes } from './bytes.js';
 
 /** A field of a hash, or of a stream entry. Texts are null if their bytes are not UTF-8. */
@@ -58,11 +58,6 @@ export type ElementPage = {
 /** Parses a double, which is the string `inf` or `-inf` if it is infinite. */
 function toDouble(json: unknown): number {
   return json === 'inf' ? Infinity : json === '-inf' ? -Infinity : Number(json);
-}
-
-function toValue(body: Body): Pick<HashElement, 'value' | 'valueBytes'> {
-  const { bytes, text } = memberBytes(body, 'value');
-  return { value: text, valueBytes: bytes };
 }
 
 function toField(body: Body): HashElement {

@@ -1,7 +1,6 @@
 import { assert } from '../base/assert.js';
 import type { Revision } from '../base/brand.js';
 import { KvorumError } from '../base/errors/error.js';
-import { RELEASE_0_1, RELEASE_0_3, RELEASE_0_4, RELEASE_0_6, RELEASE_0_8 } from '../base/releases.js';
 import { ByteReader } from './byte-reader.js';
 import { ByteWriter } from './byte-writer.js';
 import { DecodeError } from './decode-error.js';
@@ -101,11 +100,11 @@ export interface KvMeta {
   readonly awaitsFloor?: boolean;
 }
 
-const FORMAT = RELEASE_0_1.formats.checkpoint;
-const FORMAT_WITH_LEVEL = RELEASE_0_3.formats.checkpoint;
-const FORMAT_WITH_LAG = RELEASE_0_4.formats.checkpoint;
-const FORMAT_WITH_MARKS = RELEASE_0_6.formats.checkpoint;
-const FORMAT_WITH_DOWNTIME = RELEASE_0_8.formats.checkpoint;
+const FORMAT = 1;
+const FORMAT_WITH_LEVEL = 3;
+const FORMAT_WITH_LAG = 4;
+const FORMAT_WITH_MARKS = 5;
+const FORMAT_WITH_DOWNTIME = 6;
 /** These take the place of a collection's type in the record of a lock and of a registration. */
 const LOCK_TYPE = 127;
 const REGISTRATION_TYPE = 126;

@@ -211,8 +211,6 @@ export interface PlacementControl {
   cancel(): Promise<number>;
   /** The running and remaining moves, as far as this replica knows. */
   readonly progress: RebalanceProgress;
-  /** The number of partitions of a placed keyspace that the replica holds or is receiving. */
-  heldBy(replica: ReplicaId, keyspace: string): number;
   /**
    * Keeps the replica from being declared dead until it is back, for `durationMs` at most; 0 ends the announcement.
    * Resolves to the end in Unix milliseconds. Rejects with unknown_member.

@@ -5,7 +5,6 @@ import { assert } from '../base/assert.js';
 import { replicaId } from '../base/brand.js';
 import { isNumberClaim, type NumberClaim } from '../base/databases.js';
 import { KvorumError } from '../base/errors/error.js';
-import { RELEASE_0_3 } from '../base/releases.js';
 import { LOWEST_LEVEL } from '../kv/feature-level.js';
 import { VERSION } from '../version.js';
 import { DirectoryDamage } from './damage.js';
@@ -17,7 +16,7 @@ import { isRepairRecord, type RepairRecord } from './repair-record.js';
 
 export const IDENTITY_FILE = 'IDENTITY';
 /** The format of a new data directory. One of an older version gets it before its migration. */
-const RUNS_FORMAT_VERSION = RELEASE_0_3.formats.identity;
+const RUNS_FORMAT_VERSION = 3;
 
 /** Begins the value of the field `checksum`, and reveals that field even if its key is damaged. */
 const CHECKSUM_PREFIX = 'crc32:';

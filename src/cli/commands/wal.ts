@@ -1,5 +1,5 @@
 import { join } from 'node:path';
-import { Command, InvalidArgumentError } from 'commander';
+import { Command } from 'commander';
 import { isKvorumError, KvorumError } from '../../base/errors/error.js';
 import { parseOriginLog, replicaId, type GroupId } from '../../base/brand.js';
 import { DATA_DIR, lockDataDirectory } from '../../storage/data-directory.js';
@@ -18,6 +18,7 @@ import { timeOf } from '../../kv/batch-time.js';
 import type { StoredRecord } from '../../storage/wal/unit-encoder.js';
 import { printJson } from '../output/json.js';
 import { printTable } from '../output/table.js';
+import { wholeNumber } from './client-command.js';
 import { effectDocument, effectsIn, effectText, type ShownEffect } from './stored-effects.js';
 import { commandDocument, commandsOf, commandText, instantText } from './stored-text.js';
 import { visibleJson } from '../output/visible.js';
@@ -285,10 +286,4 @@ async function open(dir: string): Promise<{ identity: IdentityFile | null; relea
     process.stderr.write(`warning: cannot determine whether a replica runs on ${dir}: ${String(error)}\n`);
   }
   return { identity, release: () => lock?.release() };
-}
-
-function wholeNumber(text: string): number {
-  const value = Number(text);
-  if (!Number.isSafeInteger(value) || value < 0) throw new InvalidArgumentError('a whole number is needed');
-  return value;
 }

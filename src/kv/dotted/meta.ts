@@ -1,5 +1,4 @@
 import type { OriginId } from '../../base/brand.js';
-import { RELEASE_0_1, RELEASE_0_5, RELEASE_0_6 } from '../../base/releases.js';
 import type { ByteReader } from '../byte-reader.js';
 import { ByteWriter } from '../byte-writer.js';
 import { DecodeError } from '../decode-error.js';
@@ -25,9 +24,9 @@ import type { MergedMeta } from '../merged/records.js';
  *
  * Format 3 has the same fields, and says that merged keys may have generations.
  */
-const FORMAT = RELEASE_0_1.formats.leaderless;
-const MERGED_FORMAT = RELEASE_0_5.formats.leaderless;
-const GENERATIONS_FORMAT = RELEASE_0_6.formats.leaderless;
+const FORMAT = 1;
+const MERGED_FORMAT = 2;
+const GENERATIONS_FORMAT = 3;
 const CONFLICTS = ['lww', 'siblings'] as const;
 
 export interface StoredMeta extends DottedMeta {

@@ -12,7 +12,6 @@
 import { unreachable } from '../../base/assert.js';
 import type { OriginId } from '../../base/brand.js';
 import type { Dot } from '../../base/dot.js';
-import { RELEASE_0_5, RELEASE_0_6 } from '../../base/releases.js';
 import { ByteReader } from '../byte-reader.js';
 import { ByteWriter } from '../byte-writer.js';
 import { uncompressBatch } from '../compressed-batch.js';
@@ -94,8 +93,8 @@ export type Effect =
   | ({ readonly kind: 'settle' } & Settled);
 
 const MARKER = 0x07;
-const FORMAT = RELEASE_0_5.formats.mergeBatch;
-const GENERATIONS_FORMAT = RELEASE_0_6.formats.mergeBatch;
+const FORMAT = 1;
+const GENERATIONS_FORMAT = 2;
 const END = 0;
 const KEY = 1;
 const GENERATION = 17;

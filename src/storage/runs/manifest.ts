@@ -1,6 +1,5 @@
 import { crc32 } from 'node:zlib';
 import { KvorumError } from '../../base/errors/error.js';
-import { RELEASE_0_3 } from '../../base/releases.js';
 import { decodeMark, encodeMark } from '../checkpoint/mark.js';
 import type { CheckpointMark } from '../storage.js';
 import { corrupt } from './errors.js';
@@ -16,7 +15,7 @@ import type { TableInfo } from './table.js';
  * The layout is JSON, the mark a CheckpointMark (log.proto), and the images are the embedded tables in the layout's
  * order. The format number also covers the tables. The first two fields keep their meaning in every format.
  */
-const FORMAT = RELEASE_0_3.formats.manifest;
+const FORMAT = 1;
 const HEAD_BYTES = 16;
 /** Upper bound on the blocks and on the index of a table, whose offsets have 32 bits. */
 const SECTION_BYTES_MAX = 2 ** 31;

@@ -1,14 +1,13 @@
 import { crc32 } from 'node:zlib';
 import { readUint32, writeUint32 } from '../../../native-like/frame-scan/index.js';
 import { assert } from '../../base/assert.js';
-import { CURRENT_RELEASE } from '../../base/releases.js';
 
 /**
  * The version of the log format, specified in src/wire/proto/log.proto and pictured in DESIGN.md. The record header
  * lets recovery tell a torn write from corruption, with no silent loss and no false refusal (rules W1, F2).
  * Format 1 has the same layout, so a segment of that format is read and continued as it is.
  */
-export const FORMAT_VERSION = CURRENT_RELEASE.formats.log;
+export const FORMAT_VERSION = 2;
 
 export const RECORD_HEADER_BYTES = 32;
 /** The record magic "KVR1", read as a little-endian integer. */

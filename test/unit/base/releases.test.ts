@@ -1,6 +1,5 @@
 import { readFileSync } from 'node:fs';
 import t from 'tap';
-import { MAGIC } from '../../../src/transfer/backup/format/documents.js';
 import { replicaId } from '../../../src/base/brand.js';
 import {
   PEER_CAPABILITY,
@@ -20,7 +19,6 @@ t.test('the table ends with this build, and the compatibility tests cover every 
   t.ok(VERSION.startsWith(`${CURRENT_RELEASE.name}.`));
   t.equal(CURRENT_RELEASE.level, SUPPORTED_LEVEL);
   t.strictSame(PROTOCOL_VERSIONS, { min: 14, max: CURRENT_RELEASE.protocol });
-  t.equal(MAGIC, `KVORUM-BACKUP ${CURRENT_RELEASE.formats.backup}\n`);
   t.strictSame(
     RELEASES.flatMap(({ commit }) => commit ?? []),
     TESTED_COMMITS,
@@ -32,16 +30,14 @@ t.test('src/storage/FORMAT.md lists the same releases', async (t) => {
     / +/g,
     ' ',
   );
-  for (const { commit, formats, level, name, protocol } of RELEASES) {
-    const { backup, checkpoint, identity, log, manifest } = formats;
-    const numbers = [identity, log, checkpoint, manifest, backup].map((format) => (format === 0 ? 'none' : format));
-    const cells = [name, commit === null ? 'unreleased' : `\`${commit}\``, protocol, level, ...numbers];
+  for (const { commit, level, name, protocol } of RELEASES) {
+    const cells = [name, commit === null ? 'unreleased' : `\`${commit}\``, protocol, level];
     t.ok(page.includes(`| ${cells.join(' | ')} |`), name);
   }
 });
 
 t.test('no number falls from one release to the next', async (t) => {
-  const rows = RELEASES.map(({ formats, level, protocol }) => ({ ...formats, level, protocol }));
+  const rows = RELEASES.map(({ level, protocol }) => ({ level, protocol }));
   for (const column of Object.keys(rows[0] ?? {}) as (keyof (typeof rows)[number])[]) {
     const numbers = rows.map((row) => row[column]);
     t.strictSame(

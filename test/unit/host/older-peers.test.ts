@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { assertDefined } from '../../../src/base/assert.js';
 import { silentLogger, type Logger } from '../../../src/base/logger.js';
-import { PREVIOUS_RELEASE, RELEASE_0_1, RELEASE_0_2, RELEASE_0_8, type Release } from '../../../src/base/releases.js';
+import { PREVIOUS_RELEASE, releaseOf, type Release } from '../../../src/base/releases.js';
 import { loadTopology } from '../../../src/config/load.js';
 import { startNode, type ReplicaNode } from '../../../src/host/node.js';
 import { readIdentity, writeIdentity } from '../../../src/storage/identity.js';
@@ -18,6 +18,7 @@ import { testDirectory } from '../../fixtures/test-directory.js';
 import { until } from '../../fixtures/until.js';
 import { at, N1, N2, node, type Node } from '../transport/tcp/harness.js';
 
+const [RELEASE_0_1, RELEASE_0_2, RELEASE_0_8] = [releaseOf(3), releaseOf(6), releaseOf(13)];
 const ADVICE = 'Stop the whole cluster and start it with 0.10, or upgrade it to 0.9 first, one replica at a time';
 
 /** The place of n1 in a cluster of three. Only the peer ports are used. */

@@ -1,9 +1,9 @@
-import { replicaOf } from '../../../base/brand.js';
+import { replicaOf, type OriginId } from '../../../base/brand.js';
 import type { ErrorCode } from '../../../base/errors/catalogue.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
 import type { KeyString, KvReader } from '../../../kv/types.js';
-import type { Keyspace, Router, Seen, WriteOptions } from '../../../replica/router.js';
+import type { Keyspace, Router, WriteOptions } from '../../../replica/router.js';
 import { keyMembers, textOfBytes, valueMembers } from '../format/bytes.js';
 import { read } from '../operations/read.js';
 import type { Exchange } from '../exchange.js';
@@ -179,7 +179,7 @@ function sync(exchange: Exchange, { after, size }: ValuesOf<typeof SYNC_FIELDS>,
     // An empty page continues after the expired or deleted key at which its scan stopped.
     const last = next === null ? undefined : (items.at(-1)?.[0] ?? next);
     const nextAfter = last === undefined ? 'null' : `{${keyMembers(last)}}`;
-    const clock = JSON.stringify(vectorClock(keyspace));
+    const clock = JSON.stringify(clockOf(leaderlessView(keyspace)?.engine.vector ?? []));
     const head = `"replica":${JSON.stringify(exchange.router.self)},"vector-clock":${clock}`;
     const complete = `"complete":${next === null},"limit":${size}`;
     answer(exchange, keyspace, 200, `${head},"items":[${shown}],"next":${nextAfter},${complete}`);
@@ -189,15 +189,6 @@ function sync(exchange: Exchange, { after, size }: ValuesOf<typeof SYNC_FIELDS>,
     onError: (_token: number, error: KvorumError): void => exchange.run(() => exchange.fail(error)),
   };
   keyspace.read('one', waiter, 0, { range });
-}
-
-function vectorClock(keyspace: Keyspace): Record<string, number> {
-  const clock = new Map<string, number>();
-  for (const [origin, seq] of leaderlessView(keyspace)?.engine.vector ?? []) {
-    const replica = replicaOf(origin);
-    clock.set(replica, (clock.get(replica) ?? 0) + seq);
-  }
-  return Object.fromEntries(clock);
 }
 
 const RETURNED = {
@@ -278,12 +269,13 @@ function unpacked(text: unknown): unknown {
 function shownMetadata(exchange: Exchange, keyspace: string): Record<string, unknown> | null {
   const token = exchange.session?.token() ?? null;
   if (token === null) return null;
-  return { token, clock: clockOf(exchange.session?.seen(keyspace)) };
+  const dots = exchange.session?.seen(keyspace)?.dots ?? [];
+  return { token, clock: clockOf(dots.map(({ origin, seq }) => [origin, seq])) };
 }
 
-function clockOf(seen: Seen | undefined): Record<string, number> {
+function clockOf(vector: Iterable<readonly [origin: OriginId, seq: number]>): Record<string, number> {
   const clock = new Map<string, number>();
-  for (const { origin, seq } of seen?.dots ?? []) {
+  for (const [origin, seq] of vector) {
     const replica = replicaOf(origin);
     clock.set(replica, (clock.get(replica) ?? 0) + seq);
   }

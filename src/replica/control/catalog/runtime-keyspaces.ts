@@ -16,6 +16,7 @@ import { scriptCache } from '../../../lua/index.js';
 import type { ClusterLevelView, Keyspace } from '../../router.js';
 import type { SplitProgress, SystemControl } from '../../system-control.js';
 import type { Roster } from '../members/roster.js';
+import { submitTo } from '../metadata/record-store.js';
 import { Databases, type DatabasesOptions } from './databases.js';
 import { StoredSettings } from './stored-settings.js';
 import { conflictsChange, withoutConflicts } from './conflicts-change.js';
@@ -189,7 +190,7 @@ export class RuntimeKeyspaces implements SystemControl {
     if (replica.level.current >= RELEASE_0_10.level || !keyspace.can.order || group.floors.of(keyspace.name) === 0)
       return;
     await this.#retried(() =>
-      submitOnce(keyspace, { operations: [], minRevision: group.floors.next(keyspace.name, 0) }),
+      submitTo({ writes: keyspace }, { operations: [], minRevision: group.floors.next(keyspace.name, 0) }),
     );
   }
 
@@ -487,7 +488,7 @@ export class RuntimeKeyspaces implements SystemControl {
   #submit(operations: readonly Operation[], guards?: readonly Guard[]): Promise<CommandResult> {
     const clientId = this.#options.mintClientId?.() ?? randomUUID();
     const command: Command = { operations, ...(guards && { guards }), session: { clientId, seq: 1 } };
-    return this.#retried(() => submitOnce(this.#options.store, command));
+    return this.#retried(() => submitTo({ writes: this.#options.store }, command));
   }
 
   async #retried(attempt: () => Promise<CommandResult>): Promise<CommandResult> {
@@ -532,17 +533,6 @@ export class RuntimeKeyspaces implements SystemControl {
       });
     });
   }
-}
-
-function submitOnce(keyspace: Keyspace, command: Command): Promise<CommandResult> {
-  return new Promise((resolve, reject) => {
-    const waiter = {
-      onPut: () => undefined, // Not called: no command is a plain put.
-      onResult: (_token: number, result: CommandResult) => resolve(result),
-      onError: (_token: number, error: KvorumError) => reject(error),
-    };
-    keyspace.submit(command, waiter, 0);
-  });
 }
 
 /** Whether a new group can serve: it has a leader or, if leaderless, has reached another member. */

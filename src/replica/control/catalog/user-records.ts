@@ -1,9 +1,8 @@
 import { Buffer } from 'node:buffer';
 import type { KnownUsers, Token, User } from '../../../access/users.js';
 import type { Revision } from '../../../base/brand.js';
-import { LIMITS } from '../../../base/limits.js';
-import type { Item, KvReader, Operation } from '../../../kv/types.js';
-import { parse, textOf } from '../metadata/records.js';
+import type { KvReader, Operation } from '../../../kv/types.js';
+import { itemsUnder, parse, textOf } from '../metadata/records.js';
 
 const USER_PREFIX = 'user/';
 const TOKEN_PREFIX = 'token/';
@@ -22,19 +21,12 @@ export function readUsers(reader: KvReader): KnownUsers {
   const guard = reader.get(GUARD);
   return {
     secret: guard === undefined ? null : textOf(guard),
-    users: under(reader, USER_PREFIX).map((item) => ({ ...(parse(item) as User), created: item.createRevision })),
-    tokens: under(reader, TOKEN_PREFIX).map((item) => parse(item) as Token),
+    users: Array.from(itemsUnder(reader, USER_PREFIX), ([, item]) => ({
+      ...(parse(item) as User),
+      created: item.createRevision,
+    })),
+    tokens: Array.from(itemsUnder(reader, TOKEN_PREFIX), ([, item]) => parse(item) as Token),
   };
-}
-
-function under(reader: KvReader, prefix: string): readonly Item[] {
-  const found: Item[] = [];
-  for (let start: string | null = prefix; start !== null;) {
-    const page = reader.scan({ start, end: `${prefix}~`, limit: LIMITS.scanKeys, maxBytes: LIMITS.scanBytes });
-    found.push(...page.items.map(([, item]) => item));
-    start = page.next;
-  }
-  return found;
 }
 
 export interface UserChange {

@@ -73,11 +73,15 @@ export class RecordStore {
   }
 }
 
+interface Writable {
+  readonly writes: Pick<OrderedGroupMember['writes'], 'submit'>;
+}
+
 /** Submits a command and resolves when it is applied here. There is no retry: callers re-read the state instead. */
-export function submitTo({ writes }: Pick<OrderedGroupMember, 'writes'>, command: Command): Promise<CommandResult> {
+export function submitTo({ writes }: Writable, command: Command): Promise<CommandResult> {
   return new Promise((resolve, reject) => {
     const waiter = {
-      onPut: () => undefined, // Not called: every operation has a condition.
+      onPut: () => undefined, // Not called: no command is a plain put.
       onResult: (_token: number, result: CommandResult) => resolve(result),
       onError: (_token: number, error: KvorumError) => reject(error),
     };

@@ -165,13 +165,6 @@ export class PlacementControl implements Control {
     return { drained, keyspaces };
   }
 
-  heldBy(replica: ReplicaId, keyspace: string): number {
-    const { assignment = [], moves = [] } =
-      this.#options.group.records.find(({ config }) => config.name === keyspace) ?? {};
-    const coming = moves.filter(({ arrived, to }) => !arrived && to === replica);
-    return assignment.filter((holders) => holders.includes(replica)).length + coming.length;
-  }
-
   async announceDowntime(id: ReplicaId, durationMs: number): Promise<number> {
     if (!this.#candidates([]).some((voter) => voter.id === id))
       throw new KvorumError('unknown_member', `${id} is no voter of the cluster`);

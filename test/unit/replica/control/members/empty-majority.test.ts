@@ -1,5 +1,4 @@
 import t from 'tap';
-import { RELEASE_0_7 } from '../../../../../src/base/releases.js';
 import { VirtualCluster } from '../../../../fixtures/virtual-cluster.js';
 import { connectTo } from '../../../../fixtures/virtual-redis.js';
 import { controlOf } from './support.js';
@@ -49,7 +48,7 @@ for (const keyspace of [{ engine: 'lww' }, { engine: 'causal' }, { engine: 'caus
 }
 
 /** Below feature level 7 a cluster without a system group has no history id, so its histories merge. */
-const WITHOUT_IDS = { hasDisks: true, setup: () => ({ release: { level: RELEASE_0_7.level } }) };
+const WITHOUT_IDS = { hasDisks: true, setup: () => ({ release: { level: 6 } }) };
 
 for (const engine of ['lww', 'causal']) {
   for (const isCollected of [false, true]) {

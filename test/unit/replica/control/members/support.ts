@@ -2,7 +2,6 @@ import { Buffer } from 'node:buffer';
 import type { Test } from 'tap';
 import { assertDefined } from '../../../../../src/base/assert.js';
 import { replicaId } from '../../../../../src/base/brand.js';
-import { RELEASE_0_5 } from '../../../../../src/base/releases.js';
 import type { MemberRequest } from '../../../../../src/replica/member-control.js';
 import { submit } from '../../../../fixtures/replica/scripts.js';
 import { until } from '../../../../fixtures/until.js';
@@ -51,7 +50,7 @@ export function found(
 }
 
 /** The setup of a replica that holds the cluster at the feature level of 0.5. */
-export const OF_0_5: ReplicaSetup = { release: { level: RELEASE_0_5.level }, without: { addressExchange: true } };
+export const OF_0_5: ReplicaSetup = { release: { level: 4 }, without: { addressExchange: true } };
 
 /** A running replica with the parts of its control plane. */
 export function controlOf(cluster: VirtualCluster, id: string) {
