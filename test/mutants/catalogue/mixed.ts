@@ -69,6 +69,14 @@ export const MIXED_MUTANTS: readonly Mutant[] = [
     edits: [{ file: 'src/replica/groups/leaderless/cluster-time.js', find: 'if (hasOneClock)', replace: 'if (true)' }],
   },
   {
+    name: 'new-leader-commit-trusted',
+    title:
+      "a restarted replica catches up with a new leader's outdated commit index, and deletes a group that it holds",
+    rule: 'none',
+    plan: 'test/mutants/plans/new-leader-commit-trusted.json',
+    edits: [{ file: 'src/replica/groups/ordered/catch-up.js', find: '!mayTrail', replace: 'true' }],
+  },
+  {
     name: 'lag-not-logged',
     title: 'a rebooted leader takes the lag of a group that began on a slow clock for downtime',
     rule: 'none',

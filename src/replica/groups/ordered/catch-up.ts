@@ -34,13 +34,13 @@ export class CatchUp {
 
   /**
    * Updates the status, once per tick. `known` is the highest index known to exist in the group, or null before contact
-   * with a leader.
+   * with a leader. `mayTrail` is true while `known` may lie below what earlier leaders have committed.
    */
-  check(applied: number, known: number | null, nowMs: number): void {
+  check(applied: number, known: number | null, nowMs: number, mayTrail = false): void {
     if (known === null) return;
     // The target falls when a deposed leader's entries are dropped, because an idle group would never reach it.
     if (this.#target === null || known < this.#target) this.#aim(known, nowMs);
-    if (applied >= (this.#target ?? 0)) {
+    if (applied >= (this.#target ?? 0) && (this.hasCaughtUp || !mayTrail)) {
       this.#caughtUp = this.hasCaughtUp = true;
       this.#aim(known, nowMs);
     } else if (nowMs - this.#sinceMs >= LAG_MS_MAX) this.#caughtUp = false;

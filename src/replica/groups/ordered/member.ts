@@ -104,6 +104,7 @@ interface MemberReads {
 export abstract class OrderedMember<Event, Effects extends OrderedEffects, Extra extends object>
   implements GroupMember, GroupView
 {
+  abstract readonly engine: 'raft' | 'semisync';
   readonly group: GroupId;
   readonly stats: MemberStats;
   abstract readonly writes: MemberWrites;
@@ -541,7 +542,9 @@ export abstract class OrderedMember<Event, Effects extends OrderedEffects, Extra
     this.expire(dueMs);
     this.levels.expire(dueMs);
     this.sessions.expire(dueMs, this.revision);
-    this.#catchUp.check(this.applied.index, core?.groupCommitIndex ?? null, nowMs);
+    // A Raft leader knows the commit index only once it has committed an entry of its own term (Raft paper §8).
+    const mayTrail = this.engine === 'raft' && this.applied.term !== core?.term;
+    this.#catchUp.check(this.applied.index, core?.groupCommitIndex ?? null, nowMs, mayTrail);
     const hasLeader = (core?.leader ?? null) !== null;
     const { isOutdated } = this.#catchUp;
     this.#catchUp.checkContact(hasLeader, nowMs);

@@ -33,3 +33,16 @@ t.test('a deposed leader does not wait for entries that only it had', (t) => {
   t.equal(catchUp.caughtUp, true);
   t.end();
 });
+
+t.test("a new leader's commit index counts only once the member has applied an entry of that term", (t) => {
+  const catchUp = new CatchUp();
+  catchUp.check(0, 0, 0, true); // All members have restarted, and none has stored its commit index.
+  t.equal(catchUp.hasCaughtUp, false);
+  catchUp.check(5, 19, 10, true);
+  t.equal(catchUp.hasCaughtUp, false);
+  catchUp.check(19, 19, 20, false);
+  t.equal(catchUp.caughtUp, true);
+  catchUp.check(19, 19, 5000, true);
+  t.equal(catchUp.caughtUp, true, 'a later election changes nothing');
+  t.end();
+});
