@@ -66,6 +66,7 @@ const give: Run = (tx, args) => {
   const [from, key] = [keyAt(args[0]), stringOf(args[1])];
   if (!isLive(tx, from) || tx.has(key)) return UNMET;
   tx.rename(from, key);
+  tx.get(key); // Logged entries were charged for this lookup, and must replay with the same work.
   tx.notify(genericEvent('move_to'), key);
   return OK;
 };
