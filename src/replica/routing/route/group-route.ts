@@ -32,7 +32,6 @@ import { localConsistency } from '../supply.js';
 import type { Hold } from '../../held-requests.js';
 import { after, shownByMember, shownByRead } from './shown.js';
 import { resubmit, resubmitRequests } from './unwritten.js';
-import { withDeadlines } from '../../groups/leaderless/deadlines.js';
 
 /** The refusals of a closed parent, and of a child that has yet to reach its other members. */
 export const SPLIT_REFUSALS: ReadonlySet<KvorumError['code']> = new Set(['not_member', 'starting']);
@@ -380,9 +379,7 @@ export class GroupRoute implements PartitionKeyspace {
     if (this.#awaitsTime(false)) {
       const kept = keptCommand(command, options?.onProgress);
       this.#options.replica.sleepGate.add(() => {
-        const { leaderless } = this;
-        if (isStillAllowed(options, waiter, token))
-          this.submit(leaderless === null ? kept : withDeadlines(kept, leaderless), waiter, token, options);
+        if (isStillAllowed(options, waiter, token)) this.submit(kept, waiter, token, options);
       });
     } else if (this.#opening === null) this.#submit(command, waiter, token, options);
     else this.#holdWrite(this.#opening.hold, keptCommand(command, options?.onProgress), waiter, token, options);
