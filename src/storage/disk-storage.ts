@@ -1,5 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import { join } from 'node:path';
+import { addons } from '../base/addons.js';
 import type { AddressEntry } from '../base/addresses.js';
 import { assert, InvariantViolation } from '../base/assert.js';
 import { parseOriginLog, replicaId, type GroupId, type OriginId } from '../base/brand.js';
@@ -119,6 +120,7 @@ async function openOnce(options: StorageOptions): Promise<Storage> {
 }
 
 async function openLocked(options: StorageOptions, fs: FileSystem, lock: DirectoryLock): Promise<DiskStorage> {
+  addons(); // A missing addon must refuse the start, not end a later write.
   const { dir, identity } = options;
   const logDir = join(dir, DATA_DIR.log);
   if (fs.existsSync(join(dir, SETTING_ASIDE))) completeSetAside(fs, dir, options.clock);

@@ -1,4 +1,4 @@
-import { compressSync, uncompressSync } from 'snappy';
+import { addons } from '../addons.js';
 import { snappyLength } from './decoder.js';
 
 /** Copying the output is cheaper than a buffer with a finalizer: half the time at 4 KiB. */
@@ -15,7 +15,7 @@ const SKIPPED_MAX = 31;
 
 /** Compresses to a Snappy block. */
 export function compress(bytes: Uint8Array): Uint8Array {
-  return compressSync(bytes, OPTIONS);
+  return addons().compressSync(bytes, OPTIONS);
 }
 
 /** Compresses only if the saving is worthwhile; otherwise returns null. */
@@ -34,6 +34,7 @@ export function uncompressedBytes(block: Uint8Array): number {
 export function uncompress(block: Uint8Array, bytesMax: number): Uint8Array {
   const { bytes } = snappyLength(block);
   if (bytes > bytesMax) throw new RangeError(`${bytes} compressed bytes, at most ${bytesMax} are allowed`);
+  const { uncompressSync } = addons(); // A missing addon is no damage.
   try {
     return uncompressSync(block, OPTIONS) as Buffer;
   } catch (error) {
