@@ -194,7 +194,7 @@ export interface RebuildResponse {
   readonly from: ReplicaId;
   readonly to: ReplicaId;
   readonly id: number;
-  /** False if the sender's own copy is damaged or being rebuilt. An address inquiry reuses it for `InquiryAnswer.coversAllLogs`. */
+  /** False if the sender's own copy is damaged or being rebuilt. */
   readonly isSound: boolean;
   /** For a damaged requester or a survey: the sender has read all tables of its copy since the request first arrived. */
   readonly isVerified: boolean;
@@ -210,7 +210,7 @@ export interface RebuildResponse {
   readonly founders: Uint8Array;
   /** For a survey: the size of the sender's checkpoint. */
   readonly bytes?: number;
-  /** For either inquiry: `InquiryAnswer.objection`. The name stems from the first objection, writes that only one replica has. */
+  /** For either inquiry: the sender's objection. The name stems from the first objection, writes that only one replica has. */
   readonly loneWrites?: string;
   readonly survivingLog?: SurvivingLog;
   /** Leaderless groups: the sender's version vector. */

@@ -223,8 +223,6 @@ export class ControlPlane {
       leadership: this.#leadership,
       voters: () => this.system?.member.memberships.latest.membership.voters ?? [],
       records: () => this.system?.records ?? [],
-      isUndeclared: (group) => this.declared?.isUndeclared(group) === true,
-      mayLackLog: () => this.declared?.mayLackLog !== false,
       droppedGroup: () => this.declared?.droppedGroup,
       unjoinedGroup: () => this.declared?.unjoinedGroup,
       retiredSince: (revision) => this.declared?.retiredSince(revision),

@@ -12,13 +12,6 @@ export type InquiryRequest = RebuildRequest & { readonly about: ReplicaId };
 
 type InquiryHead = Pick<InquiryRequest, 'about' | 'from' | 'id' | 'to'>;
 
-export interface InquiryAnswer {
-  /** Why the sender says no, as text for an operator; null if it agrees. */
-  readonly objection: string | null;
-  /** Address inquiry: true if none of the sender's logs is unopened or lost, so that it has examined them all. */
-  readonly coversAllLogs?: boolean;
-}
-
 /** Asks whether the old data directory of `about` may be retired without the loss of an acknowledged write (lone-writes.ts). */
 export function retirementInquiry(head: InquiryHead): InquiryRequest {
   const unused = { isDamaged: false, needsFloor: false, handsOver: false, lastIndex: 0 as LogIndex };
@@ -39,15 +32,15 @@ export function isAddressInquiry(request: RebuildRequest): request is InquiryReq
   return isInquiry(request) && request.handsOver;
 }
 
-export function responseTo({ from, id, to }: InquiryRequest, answer: InquiryAnswer): RebuildResponse {
-  const { coversAllLogs = false, objection } = answer;
+/** `objection` says why the sender says no, as text for an operator; null if it agrees. */
+export function responseTo({ from, id, to }: InquiryRequest, objection: string | null): RebuildResponse {
   return {
     type: 'rebuildResponse',
     from: to,
     to: from,
     id,
     ...(objection !== null && { loneWrites: objection }),
-    isSound: coversAllLogs,
+    isSound: false,
     isVerified: false,
     founders: membershipCodec.encode(UNKNOWN_MEMBERSHIP),
     vector: [],
@@ -55,6 +48,6 @@ export function responseTo({ from, id, to }: InquiryRequest, answer: InquiryAnsw
   };
 }
 
-export function answerIn({ isSound, loneWrites }: RebuildResponse): Required<InquiryAnswer> {
-  return { objection: loneWrites ?? null, coversAllLogs: isSound };
+export function objectionIn({ loneWrites }: RebuildResponse): string | null {
+  return loneWrites ?? null;
 }

@@ -8,7 +8,7 @@ import type { RebuildMessage, RebuildRequest, RebuildResponse } from '../../../e
 import { isLeaderless, type AnyMember } from '../../groups/any-member.js';
 import { SYSTEM_GROUP } from '../metadata/records.js';
 import type { IncarnationLinks } from './incarnation-links.js';
-import { answerIn, isInquiry, responseTo, retirementInquiry } from './inquiries.js';
+import { isInquiry, objectionIn, responseTo, retirementInquiry } from './inquiries.js';
 import { canWitness } from './joint-floor.js';
 import { damagedHolderObstacle, hasLoneWrites, loneWritesObstacle } from './only-copies.js';
 import { requestId } from './rebuilds.js';
@@ -114,14 +114,14 @@ export class LoneWrites {
   /** Answers the request if it is an inquiry, and returns whether it is. */
   onRequest(request: RebuildRequest): boolean {
     if (!isInquiry(request)) return false;
-    this.#options.send(responseTo(request, { objection: this.#objectionTo(request.about) ?? null }));
+    this.#options.send(responseTo(request, this.#objectionTo(request.about) ?? null));
     return true;
   }
 
   /** Takes the response if it answers an inquiry, and returns whether it does. */
   onResponse(response: RebuildResponse): boolean {
     const inquiry = [...this.#inquiries.values()].find(({ id }) => id === response.id);
-    inquiry?.answers.set(response.from, answerIn(response).objection);
+    inquiry?.answers.set(response.from, objectionIn(response));
     return inquiry !== undefined;
   }
 }

@@ -428,18 +428,6 @@ export class DeclaredGroups {
   // The remaining queries serve only ../../members/addresses/change-guard.ts. Before a voter is followed to a new address, its
   // groups must have caught up without it. These queries find the groups that cannot show that, being closed or unknown here.
 
-  /** Whether this topology lists the group's keyspace, and no declaration makes the peers open it, as during an upgrade from 0.5. */
-  isUndeclared(group: GroupId): boolean {
-    const { keyspace } = parseGroupId(group);
-    return this.#listed.some(({ name }) => name === keyspace) && declarationOf(this.#applied, keyspace) === undefined;
-  }
-
-  /** Whether a log that this replica has written may be missing from its open groups, after a lost disk or an edit of its topology. */
-  get mayLackLog(): boolean {
-    const { members } = this.#options;
-    return this.#options.isReplacement() || this.#storedGroups.some((group) => !members.has(group));
-  }
-
   /** A group with stored entries that this topology has dropped, while no declaration can tell whether peers still run it. */
   get droppedGroup(): GroupId | undefined {
     const { members, self, storage, system } = this.#options;

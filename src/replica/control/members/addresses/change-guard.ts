@@ -13,7 +13,7 @@ import { ENGINE_CAPABILITIES } from '../../../capabilities.js';
 import { isLeaderless, type AnyMember, type OrderedGroupMember } from '../../../groups/any-member.js';
 import type { SemisyncMember } from '../../../groups/semisync/member.js';
 import type { Leadership } from '../../leaders/leadership.js';
-import { addressInquiry, answerIn, isAddressInquiry, responseTo } from '../../repair/inquiries.js';
+import { addressInquiry, isAddressInquiry, objectionIn, responseTo } from '../../repair/inquiries.js';
 import { incumbentOf } from '../../repair/only-copies.js';
 import { requestId } from '../../repair/rebuilds.js';
 import { SYSTEM_GROUP, type KeyspaceRecord } from '../../metadata/records.js';
@@ -30,10 +30,6 @@ export interface AddressChangeGuardOptions {
   readonly transport: Pick<Transport, 'isUp' | 'versionOf'>;
   /** The cluster's voters; none without a system group. */
   voters(): readonly ReplicaId[];
-  /** See DeclaredGroups.isUndeclared. */
-  isUndeclared(group: GroupId): boolean;
-  /** See DeclaredGroups.mayLackLog. */
-  mayLackLog(): boolean;
   /** See DeclaredGroups.droppedGroup. */
   droppedGroup(): GroupId | undefined;
   /** See DeclaredGroups.retiredSince. */
@@ -57,8 +53,6 @@ interface Inquiry {
 
 export class AddressChangeGuard {
   readonly #options: AddressChangeGuardOptions;
-  /** The connected peers that have confirmed that their answers cover all of their logs. */
-  readonly #fullyOpen = new Set<ReplicaId>();
   readonly #inquiries = new Map<ReplicaId, Inquiry>();
   /** Per claimant, the ends of the logs that this replica leads, as of the first inquiry about that claimant. */
   readonly #logEnds = new Map<ReplicaId, WeakMap<OrderedGroupMember, LogPosition>>();
@@ -104,7 +98,6 @@ export class AddressChangeGuard {
   onLinkChanged(peer: ReplicaId): void {
     this.#inquiries.delete(peer);
     this.#logEnds.delete(peer);
-    this.#fullyOpen.delete(peer);
     for (const { answers } of this.#inquiries.values()) answers.delete(peer);
   }
 
@@ -112,16 +105,12 @@ export class AddressChangeGuard {
   onMessage(message: RebuildMessage): boolean {
     if (message.type === 'rebuildResponse') {
       const inquiry = [...this.#inquiries.values()].find(({ id }) => id === message.id);
-      if (inquiry === undefined) return false;
-      const { coversAllLogs, objection } = answerIn(message);
-      inquiry.answers.set(message.from, objection);
-      if (coversAllLogs) this.#fullyOpen.add(message.from);
-      else this.#fullyOpen.delete(message.from);
-      return true;
+      inquiry?.answers.set(message.from, objectionIn(message));
+      return inquiry !== undefined;
     }
     if (!isAddressInquiry(message)) return false;
     const objection = this.#examine(message.about, message.declarationsRevision ?? undefined) ?? null;
-    this.#options.send(responseTo(message, { objection, coversAllLogs: !this.#options.mayLackLog() }));
+    this.#options.send(responseTo(message, objection));
     return true;
   }
 
@@ -136,7 +125,7 @@ export class AddressChangeGuard {
       if (isLeaderless(member) || !isExposedTo(member, claimant)) continue;
       const { voters } = member.memberships.latest.membership;
       const running = this.#running(voters, claimant);
-      if (!voters.includes(self) || this.#defersToPeers(member, claimant)) continue;
+      if (!voters.includes(self)) continue;
       if (member.engine === 'semisync') this.#takeOver(member, claimant, running.length);
       const leader = member.leader ?? claimant;
       // The links show the loss of a majority before an election timeout does.
@@ -160,17 +149,6 @@ export class AddressChangeGuard {
     if (dropped !== undefined) return `${self} stores ${groupLabel(dropped)}, which its topology does not list`;
     const unjoined = this.#options.unjoinedGroup();
     return unjoined && `${self} has yet to join ${groupLabel(unjoined)}, which was declared again`;
-  }
-
-  /**
-   * True for an empty member of a keyspace that only this replica's topology may list, so that it never gets a leader. All other
-   * voters must answer for all their logs, because each acknowledged write is then at one that objects instead.
-   */
-  #defersToPeers(member: OrderedGroupMember, claimant: ReplicaId): boolean {
-    const { voters } = member.memberships.latest.membership;
-    if (member.logEnd.index > 0 || !this.#options.isUndeclared(member.group) || this.#options.mayLackLog())
-      return false;
-    return voters.every((id) => id === claimant || id === this.#options.self || this.#fullyOpen.has(id));
   }
 
   /** A follower that may lack an entry which `claimant` has acknowledged. Only the leader can tell, since a follower's view trails. */

@@ -49,9 +49,6 @@ export function found(
   return VirtualCluster.start(t, { hasDisks, topology, setup: (id) => (id === 'n3' ? third : {}) });
 }
 
-/** The setup of a replica that holds the cluster at the feature level of 0.5. */
-export const OF_0_5: ReplicaSetup = { release: { level: 4 }, without: { addressExchange: true } };
-
 /** A running replica with the parts of its control plane. */
 export function controlOf(cluster: VirtualCluster, id: string) {
   const { replica, router } = cluster.node(id);

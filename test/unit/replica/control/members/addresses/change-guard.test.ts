@@ -1,10 +1,11 @@
 import t from 'tap';
 import { replicaId } from '../../../../../../src/base/brand.js';
 import { createPrng } from '../../../../../../src/base/prng.js';
+import { DeclaredGroups } from '../../../../../../src/replica/control/founding/declared/declared-groups.js';
 import { AddressChangeGuard } from '../../../../../../src/replica/control/members/addresses/change-guard.js';
 import { Leadership } from '../../../../../../src/replica/control/leaders/leadership.js';
 import type { VirtualCluster } from '../../../../../fixtures/virtual-cluster.js';
-import { controlOf, found, OF_0_5, put } from '../support.js';
+import { controlOf, found, put } from '../support.js';
 
 const MOVER = replicaId('n3');
 const FEED = { engine: 'semisync', leader: 'n1', promotion: 'manual', writeQuorum: 1 };
@@ -15,8 +16,6 @@ function guardAt(cluster: VirtualCluster, id: string, monotonicMs = (): number =
   const alone = {
     voters: () => [self, MOVER],
     records: () => [],
-    isUndeclared: () => false,
-    mayLackLog: () => false,
     droppedGroup: () => undefined,
     retiredSince: () => undefined,
     unjoinedGroup: () => undefined,
@@ -77,38 +76,34 @@ async function verdictOfSecond(cluster: VirtualCluster): Promise<string | null |
   return ask();
 }
 
-for (const late of [{ engine: 'raft' }, FEED, { ...FEED, leader: 'n2' }, { ...FEED, leader: 'n3' }]) {
-  t.test(`during an upgrade, ${JSON.stringify(late)} in one topology is no obstacle`, async (t) => {
-    const cluster = await found(t, {}, OF_0_5, true);
+for (const late of [{ engine: 'raft' }, FEED, { ...FEED, leader: 'n2' }]) {
+  t.test(`${JSON.stringify(late)} in one topology is no obstacle`, async (t) => {
+    const cluster = await found(t, {}, {}, true);
     await cluster.restart('n2', { topology: { keyspaces: { default: {}, late } } });
     await cluster.stop('n3');
     t.equal(await verdictOfSecond(cluster), null);
   });
 }
 
-t.test('an empty member of an undeclared keyspace objects while a peer stores an unopened log', async (t) => {
-  const cluster = await found(t, {}, OF_0_5, true);
-  const topology = { keyspaces: { default: {}, late: {} } };
-  await cluster.restart('n1', { topology });
-  await cluster.restart('n3', { ...OF_0_5, topology });
-  await cluster.sleep(4000);
+t.test('a keyspace in one topology that the claimant is to lead is an obstacle until a peer leads it', async (t) => {
+  const cluster = await found(t, {}, {}, true);
+  await cluster.restart('n2', { topology: { keyspaces: { default: {}, late: { ...FEED, leader: 'n3' } } } });
+  await cluster.stop('n3');
+  t.matchStrict(await verdictOfSecond(cluster), /^n[12] has caught up with no other leader of late\/0$/);
+  const { moveGuard } = cluster.node('n2').replica;
+  await cluster.until('the takeover', () => moveGuard?.obstacleTo(MOVER, 1, 'db6:7101') === null);
+});
+
+t.test('before its first report of declared keyspaces, a peer objects for an unopened log', async (t) => {
+  t.capture(DeclaredGroups.prototype, 'check', () => false); // Like a cluster that has just left 0.5.
+  const cluster = await found(t, { late: {} }, {}, true);
   t.equal(await put(cluster, 'n1', 'late', 'k'), 'ok');
   await cluster.stop('n3');
   await cluster.restart('n1', { topology: { keyspaces: { default: {} } } });
-  t.equal(await verdictOfSecond(cluster), 'n1 stores late/0, which its topology does not list');
-  await cluster.restart('n2', { topology });
   t.equal(await verdictOfSecond(cluster), 'n2 has caught up with no other leader of late/0');
+  await cluster.restart('n2', { topology: { keyspaces: { default: {} } } });
+  t.equal(await verdictOfSecond(cluster), 'n2 stores late/0, which its topology does not list');
 });
-
-for (const id of ['n1', 'n2']) {
-  t.test(`an empty member of an undeclared keyspace objects if ${id} has lost a disk`, async (t) => {
-    const cluster = await found(t, {}, OF_0_5, true);
-    await cluster.restart('n2', { topology: { keyspaces: { default: {}, late: {} } } });
-    await cluster.stop('n3');
-    t.intercept(cluster.node(id).replica.repair, 'isReplacement', { value: true });
-    t.equal(await verdictOfSecond(cluster), 'n2 has caught up with no other leader of late/0');
-  });
-}
 
 t.test('the answer of a witness ends with its link', async (t) => {
   const cluster = await found(t);
