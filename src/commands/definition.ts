@@ -26,9 +26,6 @@ export type ReadRange = (tx: Transaction, args: Arguments) => RangeReply | Error
 
 /** The keyspace, as seen by the replica that received a request. */
 export interface OperationContext {
-  /** The length of the longest key that can exist. Another replica may have a higher `limits.keyBytes` than this one. */
-  readonly keyBytes: number;
-  readonly valueBytes: number;
   readonly hasLeader: boolean;
   /** True while a keyspace without a leader cannot tell the time, and converts a time to live later. */
   readonly awaitsClocks?: boolean;

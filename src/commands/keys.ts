@@ -24,10 +24,10 @@ const del: Run = (tx, args) => {
   return removed.length;
 };
 
-/** DEL as operations. A key outside the size limits cannot exist, so it gets none. */
-const deleteOperations: ToOperations = (args, { keyBytes }) => ({
+/** DEL as operations. An impossible key gets none. Another replica may have a higher `limits.keyBytes` than this one. */
+const deleteOperations: ToOperations = (args) => ({
   operations: args
-    .filter(({ length }) => length > 0 && length <= keyBytes)
+    .filter(({ length }) => length > 0 && length <= LIMITS.keyBytesCeiling)
     .map((name): Operation => ({ op: 'delete', key: stringOf(name) })),
   reply: (results) => results.filter(({ status }) => status === 'deleted').length,
 });

@@ -198,7 +198,7 @@ export interface Keyspace {
   readonly engine: EngineName;
   /** The capabilities of the keyspace's engine. */
   readonly can: Capabilities;
-  /** `keyBytesCeiling` bounds the keys that exist, whatever the option was when they were written. */
+  /** The limits of new writes. Longer keys may exist, up to `LIMITS.keyBytesCeiling`. */
   readonly limits: { readonly keyBytes: number; readonly valueBytes: number };
   /** The consistency of reads that specify none; /admin/read-policy changes it at run time. */
   defaultConsistency: Consistency;

@@ -41,7 +41,7 @@ export interface TaskParts extends SlowLeaderParts {
 }
 
 export function controlTasks(parts: TaskParts): readonly ControlTask[] {
-  const { admission, health, level, addressGuard, repair, sizeReports, system } = parts;
+  const { admission, health, level, sizeReports, system } = parts;
   return [
     {
       name: 'admission',
@@ -92,6 +92,15 @@ export function controlTasks(parts: TaskParts): readonly ControlTask[] {
       },
       onLinkChanged: (peer, isUp) => isUp && parts.numbers.onPeerUp(peer),
     },
+    ...rebuildTasks(parts),
+    ...(system === null ? [] : metadataTasks(parts, system)),
+  ];
+}
+
+/** The duties that share the messages of a rebuild. */
+function rebuildTasks(parts: TaskParts): readonly ControlTask[] {
+  const { admission, addressGuard, repair } = parts;
+  return [
     {
       name: 'address changes',
       messages: ['rebuildRequest', 'rebuildResponse'],
@@ -119,7 +128,6 @@ export function controlTasks(parts: TaskParts): readonly ControlTask[] {
         return true;
       },
     },
-    ...(system === null ? [] : metadataTasks(parts, system)),
   ];
 }
 

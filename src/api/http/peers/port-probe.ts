@@ -4,6 +4,7 @@ import { get as httpGet, type IncomingMessage } from 'node:http';
 import { get as httpsGet } from 'node:https';
 import { createSecureContext, rootCertificates, type SecureContext } from 'node:tls';
 import { messageOf } from '../../../base/errors/is-error.js';
+import { clearTimeout, setTimeout } from '../../../base/timers.js';
 import type { ApiFailure, ApiResponse, Router } from '../../../replica/router.js';
 import type { Credentials } from '../../../tls/credentials.js';
 
@@ -29,7 +30,9 @@ export async function getAtPort(
   const http = certificates?.http ?? null;
   if (http !== null && !tlsOfPort.has(http)) tlsOfPort.set(http, new ProbeTls(http, certificates?.peer ?? null));
   const tls = http === null ? undefined : tlsOfPort.get(http);
-  const signal = AbortSignal.timeout(timeoutMs);
+  const timeout = new AbortController();
+  const { signal } = timeout;
+  const timer = setTimeout(() => timeout.abort(), timeoutMs);
   const send = async (target: string): Promise<ApiResponse> => {
     const isSecure = target.startsWith('https:');
     const options = { agent: false, headers, signal, secureContext: isSecure ? tls?.context : undefined };
@@ -45,6 +48,8 @@ export async function getAtPort(
     return triesTls ? await send(base.replace('http:', 'https:') + url) : response;
   } catch (error) {
     return { failed: signal.aborted ? `no answer within ${timeoutMs} ms` : messageOf(error), sent: true };
+  } finally {
+    clearTimeout(timer);
   }
 }
 

@@ -182,7 +182,7 @@ function dumpOf(
 ): Promise<JsonObject | string> {
   const request = { method: 'GET', url, headers: { accept: 'application/json' }, body: null, client: null };
   return new Promise<JsonObject | string>((resolve) => {
-    sendToReplica(router, to.id as ReplicaId, request, timeoutMs, (outcome) => {
+    sendToReplica(router, to.id, request, timeoutMs, (outcome) => {
       if ('failed' in outcome) resolve(`${to.base} cannot be reached: ${outcome.failed}`);
       else resolve(readDump(outcome.status, outcome.body));
     });

@@ -41,14 +41,10 @@ export function answerCall(out: ReplyWriter, { replies }: CommandResult): void {
 }
 
 class KeyspaceContext implements OperationContext {
-  readonly keyBytes: number;
-  readonly valueBytes: number;
   readonly hasLeader: boolean;
   readonly #leaderless: Keyspace['leaderless'];
 
-  constructor({ leaderless, limits }: Keyspace) {
-    this.keyBytes = LIMITS.keyBytesCeiling;
-    this.valueBytes = limits.valueBytes;
+  constructor({ leaderless }: Keyspace) {
     this.hasLeader = leaderless === null;
     this.#leaderless = leaderless;
   }

@@ -1,4 +1,4 @@
-import { KvorumError } from '../../../../base/errors/error.js';
+import type { KvorumError } from '../../../../base/errors/error.js';
 import { pick } from '../../plan/random.js';
 import type { SimProcess } from '../../world/types.js';
 import type { ClientParts } from './client.js';
