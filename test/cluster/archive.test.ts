@@ -178,7 +178,7 @@ t.test('after a recovery, doctor advises a new target for the archiver', async (
     return retryUntil('the report', () => clusterSource(cluster.client('n1')).report(stopped));
   };
   const adviceFor = async (target: string): Promise<string | undefined> => {
-    const { warnings = [] } = await cluster.client('n1').status();
+    const { warnings } = await cluster.client('n1').status();
     return warnings.find(({ detail }) => detail.startsWith(target))?.detail;
   };
   await report('/old');

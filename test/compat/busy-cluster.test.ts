@@ -46,7 +46,7 @@ async function hasPrivateRecords(t: Test, cluster: TestCluster, recorded: readon
 
 async function finishesReplacement(t: Test, cluster: TestCluster): Promise<void> {
   const client = cluster.client('n1');
-  const { changes = [] } = await client.members();
+  const { changes } = await client.members();
   t.strictSame(
     changes.map(({ id, replaced_by: successor, state }) => `${id} ${state} ${successor}`).sort(),
     ['n3 leaving n4', 'n4 joining null'],

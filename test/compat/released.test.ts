@@ -86,6 +86,9 @@ testRelease('topology files are read as before', async (t, from) => {
     const changed = {
       api: { ...topology.api, redisStandalone: true },
       repair: { ...topology.repair, auto: true },
+      keyspaces: topology.keyspaces.map((keyspace) =>
+        keyspace.engine === 'semisync' && keyspace.reads === 'leader' ? { ...keyspace, reads: 'strong' } : keyspace,
+      ),
     };
     t.hasStrict(kvorum.loadTopology({ file }).topology, { ...topology, ...changed }, file.slice(configs.length));
   }
@@ -99,6 +102,12 @@ function flagsOf(cli: string): ReadonlyMap<string, readonly string[]> {
 }
 
 const ON_BY_DEFAULT = ['--api-redis-standalone', '--repair-auto'];
+/** The flags whose removal is in the changelog of 0.10. */
+const REMOVED: Readonly<Record<string, readonly string[]>> = {
+  'member add': ['--keyspace'],
+  'member promote': ['--keyspace'],
+  'member remove': ['--keyspace'],
+};
 
 testRelease('commands keep their flags', async (t, from) => {
   const now = flagsOf(CURRENT_CLI);
@@ -110,7 +119,7 @@ testRelease('commands keep their flags', async (t, from) => {
     const missing = flags.filter(
       (flag) => !isListed(flag) && !(ON_BY_DEFAULT.includes(flag) && isListed(`--no-${flag.slice(2)}`)),
     );
-    t.strictSame(missing, [], `kvorum ${command}`);
+    t.strictSame(missing, REMOVED[command] ?? [], `kvorum ${command}`);
   }
   const check = [CURRENT_CLI, 'config', 'check', join(from.folder, 'configs/local.yaml'), ...ON_BY_DEFAULT];
   t.doesNotThrow(() => execFileSync(process.execPath, check, { stdio: 'pipe' }));

@@ -34,8 +34,12 @@ async function open(t: Test): Promise<Opened> {
   t.teardown(() => server.stop());
   const redis = await RawClient.open(server.port);
   t.teardown(() => redis.close());
-  const into = { keyspace: 'default', limits: { key_bytes: LIMITS.keyBytes, value_bytes: LIMITS.valueBytes } };
-  const cluster: object = { keyspaces: async () => [into], status: async () => ({ feature_level: null }) };
+  const into = {
+    keyspace: 'default',
+    engine: 'raft',
+    limits: { key_bytes: LIMITS.keyBytes, value_bytes: LIMITS.valueBytes },
+  };
+  const cluster: object = { keyspaces: async () => [into] };
   const findings = new Findings();
   const targets = await Targets.of(cluster as KvorumClient, () => cluster as KvorumClient, undefined, findings);
   const options = { targets, findings, progress: new ProgressLine(), silenceMs: 60_000, nowMs: Date.now };

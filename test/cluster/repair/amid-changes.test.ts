@@ -43,7 +43,7 @@ t.test('a disk is lost while splits and moves run', async (t) => {
   });
   await retryUntil(
     'the splits',
-    async () => (await cluster.status('n1')).splits?.some((each) => each.keyspace === 'likes') === true,
+    async () => (await cluster.status('n1')).splits.some((each) => each.keyspace === 'likes'),
     { timeoutMs: 2 * PATIENCE_MS },
   );
   t.equal((await admin.rebalanceProgress()).done, false);

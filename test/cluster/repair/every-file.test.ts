@@ -187,7 +187,7 @@ class Subject {
   async whole(id: string): Promise<void> {
     await this.cluster.ready();
     await retryUntil(`whole copies at ${id}`, async () => {
-      const { warnings = [] } = await this.cluster.status(id);
+      const { warnings } = await this.cluster.status(id);
       const open = warnings.filter(({ name }) => name.startsWith('cop')).map(({ detail }) => detail);
       const [lack] = open.length > 0 ? open : await this.wrongAt(id, [...this.#values.keys()], '?consistency=one');
       if (lack !== undefined) throw new Error(lack);

@@ -31,7 +31,7 @@ function recoverAll(cluster: TestCluster, ids: readonly string[], lost: readonly
       const client = cluster.client(ids[0] ?? '');
       await client.recoverPartitions({ lost });
       for (const id of ids) {
-        const { not_ready: failed = [] } = await cluster.status(id);
+        const { not_ready: failed } = await cluster.status(id);
         if (failed.length > 0) throw new Error(`${id}: ${JSON.stringify(failed)}`);
       }
       return (await client.rebalanceProgress()).done;

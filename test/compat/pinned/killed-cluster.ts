@@ -59,6 +59,7 @@ export function valueOf({ keyspace, kind, number }: Write): string | undefined {
       return `["${keyspace}",${2 * number}]`;
     case 'field':
       return `${keyspace} ${number}`;
+    case 'put':
     default:
       return `${keyspace} ${number} ${number % 3 === 0 ? 'x'.repeat(3000) : NOISE}`;
   }

@@ -18,7 +18,7 @@ export const LIFE_CYCLE_MUTANTS: readonly Mutant[] = [
     title: 'the leader of a semisync pair that loses its disk during a removal is not admitted',
     rule: 'M10',
     test,
-    edits: [edit(`${REPAIR}/lone-writes`, 'const hasJointFloor = isWitness &&', 'const hasJointFloor = false &&')],
+    edits: [edit(`${REPAIR}/lone-writes`, 'id, runs, isWitness)', 'id, runs, false)')],
   },
   {
     name: 'rebuild-counts-as-edit',

@@ -174,7 +174,7 @@ t.test('a keyspace that needs all its followers: warned of, named in the status,
   await n3.close();
   const wayOut = /kvorum leader transfer --keyspace all --to n1 --force --write-quorum 1/;
   const [short] = await patiently('n3 is missed', async () => {
-    const { without_write_quorum: found = [] } = await client.status();
+    const { without_write_quorum: found } = await client.status();
     return found.length > 0 ? found : undefined;
   });
   t.matchStrict(short, { keyspace: exactly('all'), detail: wayOut });

@@ -1,5 +1,4 @@
 import t from 'tap';
-import type { Keyspace } from '../../../src/replica/router.js';
 import { start } from '../../fixtures/database-cluster.js';
 import { Nodes } from '../../fixtures/nodes.js';
 import { talkTo } from '../../fixtures/redis-connections.js';
@@ -64,9 +63,7 @@ t.test('runaway scripts end, and do not hold the log for the sum of their limits
   t.teardown(() => client.close());
   const sources = ['while true do end', 'while true do end', 'return 7', 'while true do end'];
   const { defaultKeyspace } = nodes.node('n1').router;
-  const replies = await Promise.all(
-    sources.map((source) => run(defaultKeyspace as unknown as Keyspace, script(source))),
-  );
+  const replies = await Promise.all(sources.map((source) => run(defaultKeyspace, script(source))));
   t.matchStrict(replies, [TIME_LIMIT, /^busy$/, /^7$/, TIME_LIMIT]);
 
   await client.ask('SELECT', '3');

@@ -61,7 +61,7 @@ async function stalledSplits(holdsWrites: boolean): Promise<{ readonly codes: Pr
     ),
   );
   await retryUntil('the splits wait for n3', async () => {
-    const { splits = [] } = await clientOf(0).status();
+    const { splits } = await clientOf(0).status();
     return (
       splits.filter((split) => split.holds_writes === holdsWrites && split.waits_for.join() === 'n3').length ===
       NAMES.length

@@ -40,7 +40,7 @@ t.test('time passes by entries alone, and never goes back', async (t) => {
   t.equal(machine.reader.expiredKeys, 1);
 });
 
-t.test('a keyspace in which nothing expires has no time, and checkpoints of the first format', async (t) => {
+t.test('a keyspace in which nothing expires has no time', async (t) => {
   const machine = fresh();
   apply(machine, 1000, put('a', '1'));
   const twin = fresh();
@@ -51,7 +51,7 @@ t.test('a keyspace in which nothing expires has no time, and checkpoints of the 
   t.equal(machine.digest(), twin.digest());
   const timed = fresh();
   apply(timed, 1000, putFor('a', 5));
-  t.equal(timed.freeze().meta[0], 2);
+  t.equal(decodeMeta(timed.freeze().meta).timeMs, 1000);
 });
 
 t.test('the time of a batch is filled in, and does not make it another one', async (t) => {

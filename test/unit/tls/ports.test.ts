@@ -1,6 +1,7 @@
 import { connect, type Socket } from 'node:net';
 import { connect as connectTls, type ConnectionOptions } from 'node:tls';
 import t from 'tap';
+import { CURRENT_RELEASE, PROTOCOL_VERSIONS } from '../../../src/base/releases.js';
 import { loadTopology } from '../../../src/config/load.js';
 import { createCluster } from '../../../src/host/cluster.js';
 import { FrameDecoder } from '../../../src/wire/frame-decoder.js';
@@ -70,8 +71,14 @@ t.test('each port treats each client as docs/security.md says', async (t) => {
   };
   const askPeer = async (client: ConnectionOptions | null): Promise<string> => {
     const nonce = Buffer.alloc(16, 7);
-    const names = { cluster: 'shop', from: 'n2', to: 'n1', folder: null };
-    const hello = encodeHello({ ...names, versions: { min: 3, max: 4 }, startNumber: 1, nonce });
+    const names = {
+      cluster: 'shop',
+      from: 'n2',
+      to: 'n1',
+      folder: null,
+      levels: { current: 0, supported: CURRENT_RELEASE.level },
+    };
+    const hello = encodeHello({ ...names, versions: PROTOCOL_VERSIONS, startNumber: 1, nonce });
     let found = 'closed';
     await ask(peer, client, hello, (bytes) => {
       const decoder = new FrameDecoder();

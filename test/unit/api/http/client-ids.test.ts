@@ -1,6 +1,4 @@
 import t from 'tap';
-import { replicaId } from '../../../../src/base/brand.js';
-import type { PeerLinkStatus } from '../../../../src/transport/transport.js';
 import { createHttpApp } from '../../../fixtures/http-app.js';
 import { accessWith, basic, USERS } from '../../../fixtures/users.js';
 
@@ -22,9 +20,4 @@ t.test("one user's client_id is not another's", async (t) => {
     t.equal(await write('writer', id, 2), 'done');
     t.equal(await write('part', id, 2), 'stale_seq');
   }
-
-  // The older replica, which shares ids, is being restarted: retries of what it has taken arrive here.
-  t.equal(await write(null, 'upgrading', 1), 'done');
-  app.router.links = () => [{ peer: replicaId('n2'), connected: false, version: 6 } as PeerLinkStatus];
-  t.equal(await write('writer', 'upgrading', 1), 'duplicate');
 });

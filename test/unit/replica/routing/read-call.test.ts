@@ -58,7 +58,10 @@ function pair({ runsHere = false, stepMs = 0 } = {}) {
   const remote = new RemotePartition({ group, name, engine, limits, consistency: 'leader', forwarder });
   const read = remote.read.bind(remote);
   if (runsHere)
-    remote.read = (level, waiter, token, { call: _, ...options } = {}) => read(level, waiter, token, options);
+    remote.read = (level, waiter, token, options) => {
+      const { call: _, ...withoutCall } = options ?? {};
+      read(level, waiter, token, withoutCall);
+    };
   const partitioned = new PartitionedKeyspace({ name: 'feed' }, [remote]);
   const keyspace = new RoutedKeyspace(partitioned, {
     scheduler: systemScheduler,

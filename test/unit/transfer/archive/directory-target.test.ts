@@ -60,7 +60,7 @@ t.test('an error names the file and the cause, and the call may be repeated', as
     code: exactly('file_unusable'),
     message: exactly(`${path} cannot be ${action}: not a directory (ENOTDIR in ${call})`),
   });
-  await t.rejects(wrong.get('log/1'), failure('read', 'open'));
+  await t.rejects(wrong.get('log/1'), failure('read', 'stat'));
   await t.rejects(wrong.delete(['log/1']), failure('deleted', 'unlink'));
   await t.rejects(listing(wrong, 'log/'), {
     code: exactly('file_unusable'),

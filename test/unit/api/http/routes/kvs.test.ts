@@ -57,7 +57,11 @@ t.test('a value and a short key are needed', async (t) => {
   const broken = await app.ask('PUT', '/kvs/x', { body: '{', headers: { 'content-type': 'application/json' } });
   t.matchStrict(broken, {
     status: 400,
-    json: { error: /line 1, column 2/, code: exactly('malformed_json'), 'causal-metadata': null },
+    json: {
+      error: /^Expected property name or '}' in JSON at position 1\b/,
+      code: exactly('malformed_json'),
+      'causal-metadata': null,
+    },
   });
   const form = { body: '{"value":"1"}', headers: { 'content-type': 'application/x-www-form-urlencoded' } };
   t.equal((await app.ask('PUT', '/kvs/x', form)).status, 201, 'curl -d sends JSON under this name');

@@ -43,7 +43,7 @@ t.beforeEach(() => {
   }
   members.asked = [];
   members.outcomes = [done('default'), done('other')];
-  setSystem({ members, group: router.defaultKeyspace });
+  setSystem({ members, group: router.defaultKeyspace, placement: { progress: { keyspaces: [] } } });
 });
 
 const N4 = { id: 'n4', peer: '127.0.0.1:7104', http: '127.0.0.1:8104', redis: '127.0.0.1:6104', region: 'us' };

@@ -35,9 +35,13 @@ void t.test('an emptied founder waits for its cluster, and founds another only i
     /was in cluster local with n2, n3, and waits for them/,
   );
   const creation = cluster.node('n1').router.system?.create('early', {}).catch(String);
-  t.matchStrict(await Promise.race([creation, cluster.sleep(100)]), /has no members yet/, 'it records no keyspace');
+  t.matchStrict(
+    await Promise.race([creation, cluster.sleep(100)]),
+    /n1 has an empty data directory, but was in cluster/,
+  );
   for (const id of ['n2', 'n3']) await start(cluster, id);
   await holds(cluster, 'n1', 'default');
+  for (const id of THREE) t.equal(cluster.node(id).router.keyspace('early'), undefined, 'it records no keyspace');
 
   await cluster.wipe(...THREE);
   for (const id of ['n1', 'n2']) await start(cluster, id);

@@ -1,4 +1,5 @@
-import t from 'tap';
+import t, { type Test } from 'tap';
+import { History } from '../../../../../src/replica/control/admission/history.js';
 import { VirtualCluster } from '../../../../fixtures/virtual-cluster.js';
 import { connectTo } from '../../../../fixtures/virtual-redis.js';
 import { controlOf } from './support.js';
@@ -47,18 +48,18 @@ for (const keyspace of [{ engine: 'lww' }, { engine: 'causal' }, { engine: 'caus
   );
 }
 
-/** Below feature level 7 a cluster without a system group has no history id, so its histories merge. */
-const WITHOUT_IDS = { hasDisks: true, setup: () => ({ release: { level: 6 } }) };
+/** Starts a cluster whose directories get no history id, like those of 0.7 and older without a system group: their histories merge. */
+async function startWithoutIds(t: Test, topology: Readonly<Record<string, unknown>>): Promise<VirtualCluster> {
+  t.capture(History.prototype, 'check');
+  return await VirtualCluster.start(t, { hasDisks: true, topology });
+}
 
 for (const engine of ['lww', 'causal']) {
   for (const isCollected of [false, true]) {
     t.test(
       `${engine}: an old disk returns to a new history, ${isCollected ? 'after' : 'before'} its collection`,
       async (t) => {
-        const cluster = await VirtualCluster.start(t, {
-          ...WITHOUT_IDS,
-          topology: { keyspaces: { default: { engine } } },
-        });
+        const cluster = await startWithoutIds(t, { keyspaces: { default: { engine } } });
         await ask(cluster, 'n1', 'SET deleted old', ...Array.from({ length: 9 }, () => 'SET old 1'));
         await cluster.sleep(15_000);
         for (const member of cluster.node('n1').replica.leaderlessMembers) await member.checkpointNow();
@@ -87,7 +88,7 @@ t.test(
   'a key that one history has deleted and the other has written is reported until it is written again',
   async (t) => {
     const topology = { keyspaces: { default: { engine: 'lww' } } };
-    const cluster = await VirtualCluster.start(t, { ...WITHOUT_IDS, topology });
+    const cluster = await startWithoutIds(t, topology);
     const members = () => cluster.running.flatMap(({ replica }) => replica.leaderlessMembers);
     await ask(cluster, 'n1', 'SET k 1', 'SET k 2', 'DEL k');
     await cluster.sleep(15_000);
@@ -117,7 +118,7 @@ t.test(
 
 t.test('a split, which pushes a late batch again and again, does not postpone the full sync', async (t) => {
   const keyspaces = { default: { engine: 'lww' } };
-  const cluster = await VirtualCluster.start(t, { ...WITHOUT_IDS, topology: { keyspaces } });
+  const cluster = await startWithoutIds(t, { keyspaces });
   await ask(cluster, 'n1', ...Array.from({ length: 9 }, () => 'SET old 1'));
   await cluster.sleep(15_000);
   for (const member of cluster.node('n1').replica.leaderlessMembers) await member.checkpointNow();

@@ -29,7 +29,7 @@ function start(t: Test, replicas: number, hasDisks = false): Promise<LeaderlessC
 /** Holds the flushes of the node's joins, from the second one on. */
 function holdJoin({ storage }: LeaderlessNode) {
   const store = storage.checkpoint(LIKES, 'none');
-  const open = store.openBranch!.bind(store);
+  const open = store.openBranch.bind(store);
   const held = { flushes: 0, release: (): void => undefined };
   const released = new Promise<void>((resolve) => (held.release = resolve));
   store.openBranch = () => {
@@ -80,7 +80,7 @@ t.test('a write that becomes durable during the promotion is kept', async (t) =>
   log.append = (records, sync, done) => append(records, sync, () => held.push(done));
   const written = put(n2.keyspace, 'late', 'x', ONE);
   const store = n2.storage.checkpoint(LIKES, 'none');
-  const open = store.openBranch!.bind(store);
+  const open = store.openBranch.bind(store);
   store.openBranch = () => {
     const branch = open();
     const promote = branch.promote.bind(branch);
