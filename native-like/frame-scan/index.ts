@@ -1,5 +1,3 @@
-import { crc32c } from '@node-rs/crc32';
-
 /*
  * A frame of the peer wire, all numbers little endian:
  *
@@ -45,12 +43,11 @@ export function createFrameScan(): FrameScan {
   return { bodyStart: 0, bodyEnd: 0, bodyCrc: 0, next: 0 };
 }
 
-/** Holds the length field for its checksum, so that no view is allocated per frame. */
-const lengthField = new Uint8Array(new ArrayBuffer(4));
-
+/** The CRC-32C of one word. An import of the addon, which the reference uses, would fail a bundler before it gets our advice. */
 function headerCrcOf(bodyLength: number): number {
-  writeUint32(lengthField, 0, bodyLength);
-  return crc32c(lengthField, FRAME_MAGIC);
+  let crc = ~FRAME_MAGIC ^ bodyLength;
+  for (let bit = 0; bit < 32; bit++) crc = (crc >>> 1) ^ (0x82f63b78 & -(crc & 1));
+  return ~crc >>> 0;
 }
 
 /**
