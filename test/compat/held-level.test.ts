@@ -9,7 +9,6 @@ import { TestCluster } from '../cluster/test-cluster.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { retryUntil } from '../fixtures/until.js';
 import { CURRENT_CLI, LAST_RELEASE, releasedCli, requireReleased } from './build.js';
-import { restart } from './hosts.js';
 import { unpackArchive } from './pinned/archive.js';
 import { headersOf, missingAt, type ClusterFacts } from './pinned/killed-cluster.js';
 
@@ -30,17 +29,21 @@ t.test('the first upgraded replica takes its peers to the lowest level, and no w
       const { body } = await cluster.ask(id, 'GET', '/status', undefined, headersOf(facts.hasUser));
       return (body as Partial<Status>).ready === true && (body as Status).feature_level?.current === level;
     });
+  const upgrade = async (id: string): Promise<void> => {
+    await cluster.drain(id);
+    await cluster.start(id, { cli: CURRENT_CLI });
+  };
 
   const [absent = '', first = '', second = ''] = killed;
   const cli = releasedCli(requireReleased(LAST_RELEASE));
   await Promise.all([first, second].map((id) => cluster.start(id, { cli })));
   for (const id of [first, second]) await reaches(id, RECORDING.level);
 
-  await restart(cluster, first, CURRENT_CLI);
+  await upgrade(first);
   for (const id of [first, second]) await reaches(id, LOWEST_LEVEL);
   await cluster.start(absent, { cli: CURRENT_CLI });
   await reaches(absent, LOWEST_LEVEL);
-  await restart(cluster, second, CURRENT_CLI);
+  await upgrade(second);
   for (const id of killed) {
     await reaches(id, SUPPORTED_LEVEL);
     const isWhole = async (): Promise<boolean> => (await missingAt(cluster, id, facts, facts.writes)).length === 0;
