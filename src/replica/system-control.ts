@@ -43,8 +43,6 @@ export interface SystemControl {
    * unknown_keyspace, bad_request, unsupported_operation or busy.
    */
   setBound(name: string, change: BoundOptions): Promise<Keyspace>;
-  /** Like `setBound`, for `maxBytes` alone. */
-  setMaxBytes(name: string, maxBytes: number): Promise<Keyspace>;
   /** Splits that are under way, as far as this replica knows. */
   readonly splits: readonly SplitProgress[];
   /** The system group as a keyspace. It decides the cluster's membership if no keyspace is on all replicas. */
@@ -234,8 +232,6 @@ export interface PlacementControl {
   cancel(): Promise<number>;
   /** The running and remaining moves, as far as this replica knows. */
   readonly progress: RebalanceProgress;
-  /** The number of partitions of a placed keyspace that the replica holds or is receiving. */
-  heldBy(replica: ReplicaId, keyspace: string): number;
   /**
    * Keeps the replica from being declared dead until it is back, for `durationMs` at most; 0 ends the announcement.
    * Resolves to the end in Unix milliseconds. Rejects with unknown_member.
