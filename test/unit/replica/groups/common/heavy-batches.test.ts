@@ -35,10 +35,10 @@ function batchesOf(count: number, request: CallRequest): number {
   return writes.pendingBatches;
 }
 
-t.test('the commands of one turn are spread over batches by their possible work', async (t) => {
-  const bitop = call('bitop', 'or', 'all', 'a', 'b');
+t.test('the commands of one turn are spread over batches by their arguments', async (t) => {
+  const removal = (keys: number): CallRequest => call('del', ...Array.from({ length: keys }, (_, at) => `k${at}`));
   t.equal(batchesOf(1000, call('incr', 'a')), 1);
-  t.equal(batchesOf(1000, call('setbit', 'a', '1', '1')), 8);
-  t.equal(batchesOf(20, bitop), 20);
-  t.ok(batchesOf(3000, bitop) < LIMITS.forwardedProposals, 'a follower can still forward all of them');
+  t.equal(batchesOf(1024, removal(28)), 8);
+  t.equal(batchesOf(20, removal(4096)), 20);
+  t.ok(batchesOf(1100, removal(4096)) < LIMITS.forwardedProposals, 'a follower can still forward all of them');
 });
