@@ -18,7 +18,7 @@ function store(user, password) {
 /** Runs `kvorum user`, and returns its error output; null if it succeeds. */
 function errorOf(...args) {
   const { status, stderr } = spawnSync('kvorum', ['user', ...args], { encoding: 'utf8' });
-  return status === 0 ? null : String(stderr);
+  return status === 0 ? null : stderr;
 }
 
 // Every pod derives the same password, so a standby's start does not end the login of the running archiver.
