@@ -1,4 +1,5 @@
 /** The commands that treat a string as an array of bits. Bit 0 is the most significant bit of the first byte. */
+import { Buffer } from 'node:buffer';
 import { addNew, SegmentedMap } from '../base/segmented-map.js';
 import { identityHeapBytes } from '../kv/collections/member-identity.js';
 import { HEAP, STRIDE_BYTES } from '../kv/collections/meter.js';
@@ -34,6 +35,8 @@ const SETBIT_EVENT = stringEvent('setbit');
 /** Bytes that one work unit scans in BITCOUNT and BITPOS, and combines in BITOP. */
 const SCANNED_BYTES_PER_UNIT = 4;
 const COMBINED_BYTES_PER_UNIT = 16;
+/** The stride of BITPOS, which searches only the last one byte by byte. */
+const SEARCHED_BYTES = 8192;
 /** Work units for the views through which BITOP reads an operand. */
 const OPERAND_WORK = 200;
 /** Work units for a subcommand of BITFIELD, which computes with bigints. */
@@ -98,17 +101,37 @@ function chargeScan(tx: Transaction, firstBit: number, lastBit: number): void {
   tx.budget.charge(Math.ceil((lastBit - firstBit) / 8 / SCANNED_BYTES_PER_UNIT));
 }
 
+/** Sums the bits of a word in parallel: in pairs, in nibbles, and then the four bytes by a multiplication. */
+function onesInWord(word: number): number {
+  const pairs = (word - ((word >>> 1) & 0x5555_5555)) | 0;
+  const nibbles = (pairs & 0x3333_3333) + ((pairs >>> 2) & 0x3333_3333);
+  return Math.imul((nibbles + (nibbles >>> 4)) & 0x0f0f_0f0f, 0x0101_0101) >>> 24;
+}
+
+/** The carry of each bit position in the sum of three words. */
+function carryOf(a: number, b: number, c: number): number {
+  return (a & b) | ((a ^ b) & c);
+}
+
+/** The method of Harley and Seal: carry-save adders sum four words, so that only their carry has to be counted. */
 function onesIn(value: Uint8Array, start: number, end: number): number {
-  let ones = 0;
-  let at = start;
   const words = new DataView(value.buffer, value.byteOffset, value.length);
-  // Sums the bits of a word in parallel: in pairs, in nibbles, and then the four bytes by a multiplication.
-  for (; at + 4 <= end; at += 4) {
-    const word = words.getInt32(at, true);
-    const pairs = (word - ((word >>> 1) & 0x5555_5555)) | 0;
-    const nibbles = (pairs & 0x3333_3333) + ((pairs >>> 2) & 0x3333_3333);
-    ones += Math.imul((nibbles + (nibbles >>> 4)) & 0x0f0f_0f0f, 0x0101_0101) >>> 24;
+  let at = start;
+  let units = 0;
+  let twos = 0;
+  let fours = 0;
+  for (; at + 16 <= end; at += 16) {
+    const a = words.getInt32(at, true);
+    const b = words.getInt32(at + 4, true);
+    const c = words.getInt32(at + 8, true);
+    const d = words.getInt32(at + 12, true);
+    const first = carryOf(units, a, b);
+    const second = carryOf(units ^ a ^ b, c, d);
+    units ^= a ^ b ^ c ^ d;
+    fours += onesInWord(carryOf(twos, first, second));
+    twos ^= first ^ second;
   }
+  let ones = 4 * fours + 2 * onesInWord(twos) + onesInWord(units);
   for (; at < end; at++) ones += ONES[value[at] as number] as number;
   return ones;
 }
@@ -162,12 +185,17 @@ const bitcount: Run = (tx, args) => {
   return range === null ? 0 : countOnes(tx, value, range[0] * unit, range[1] * unit + unit - 1);
 };
 
+/** For each bit, bytes that lack it. A native comparison with them passes over a stride at once. */
+const RUN_WITHOUT = [Buffer.alloc(SEARCHED_BYTES + 1, 0xff), Buffer.alloc(SEARCHED_BYTES + 1)] as const;
+
 /** The position of the first bit equal to `bit` in the inclusive range `first`..`last`, or -1. */
 function findBit(tx: Transaction, value: Uint8Array, bit: 0 | 1, first: number, last: number): number {
   chargeScan(tx, first, last);
-  for (let start = first; start <= last; start += 8 * STRIDE_BYTES) {
-    const stop = Math.min(start + 8 * STRIDE_BYTES - 1, last);
+  for (let start = first; start <= last; start += 8 * SEARCHED_BYTES) {
+    const stop = Math.min(start + 8 * SEARCHED_BYTES - 1, last);
     tx.budget.chargeLocal((stop - start) / 8 / SCANNED_BYTES_PER_UNIT);
+    const bytes = value.subarray(start >> 3, (stop >> 3) + 1);
+    if (Buffer.compare(bytes, RUN_WITHOUT[bit].subarray(0, bytes.length)) === 0) continue;
     const found = firstBitIn(value, bit, start, stop);
     if (found >= 0) return found;
   }

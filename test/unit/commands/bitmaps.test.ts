@@ -26,3 +26,29 @@ t.test('BITOP equals the bytewise operation, whatever the lengths of its sources
   });
   t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: 300 }));
 });
+
+t.test('BITCOUNT and BITPOS equal a count and a search bit by bit, in any range of a long value', async (t) => {
+  const BYTES = 20_000;
+  const offset = fc.nat(8 * BYTES - 1);
+  const patch = fc.tuple(fc.nat(BYTES - 70), fc.uint8Array({ maxLength: 70, size: 'max' }));
+  const patches = fc.array(patch, { maxLength: 3 });
+  const property = fc.property(fc.constantFrom(0, 1), patches, offset, offset, (bit, list, one, other) => {
+    const value = new Uint8Array(BYTES).fill(bit === 1 ? 0 : 0xff);
+    for (const [at, part] of list) value.set(part, at);
+    const [first, last] = [Math.min(one, other), Math.max(one, other)];
+    let [ones, position] = [0, -1];
+    for (let at = last; at >= first; at--) {
+      const found = ((value[at >> 3] as number) >> (7 - (at & 7))) & 1;
+      ones += found;
+      if (found === bit) position = at;
+    }
+    const calls = [
+      { name: 'set', args: [bytes('a'), value] },
+      { name: 'bitcount', args: `a ${first} ${last} bit`.split(' ').map(bytes) },
+      { name: 'bitpos', args: `a ${bit} ${first} ${last} bit`.split(' ').map(bytes) },
+    ];
+    const { replies } = run(fresh(), { operations: [], calls: { list: calls, keyBytes: 8, valueBytes: BYTES } });
+    return Number(replies?.[1]) === ones && Number(replies?.[2]) === position;
+  });
+  t.doesNotThrow(() => fc.assert(property, { seed: 1, numRuns: 200 }));
+});
