@@ -83,7 +83,7 @@ const pfmerge: Run = (tx, args) => {
   const sketch = open(tx, args[0]) ?? new Sketch(tx.budget);
   if (hasDense) sketch.toDense();
   tx.budget.charge(REGISTERS);
-  registers.forEach((value, index) => value > 0 && sketch.raise(index, value));
+  sketch.raiseAll(registers);
   return storeChanged(tx, args[0], sketch, OK);
 };
 

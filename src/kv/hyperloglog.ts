@@ -112,12 +112,39 @@ function denseRegister(bytes: Uint8Array, index: number): number {
   return (((bytes[at] as number) | ((bytes[at + 1] ?? 0) << 8)) >> (bit & 7)) & REGISTER_MASK;
 }
 
+/** The four registers from `4 * at` on, which fill three bytes, as the bytes of a little-endian word. */
+function denseWord(bytes: Uint8Array, at: number): number {
+  const from = HEADER_BYTES + 3 * at;
+  const bits = (bytes[from] as number) | ((bytes[from + 1] as number) << 8) | ((bytes[from + 2] as number) << 16);
+  return (bits & 0x3f) | ((bits << 2) & 0x3f00) | ((bits << 4) & 0x3f_0000) | ((bits << 6) & 0x3f00_0000);
+}
+
+/** The larger one of each pair of registers in two words. Bit 6 of a byte survives the subtraction if `a` is not smaller. */
+function maxOfBytes(a: number, b: number): number {
+  const isFirst = ((a | 0x4040_4040) - b) & 0x4040_4040;
+  const mask = isFirst - (isFirst >> REGISTER_BITS);
+  return (a & mask) | (b & ~mask);
+}
+
 function setDenseRegister(bytes: Uint8Array, index: number, value: number): void {
   const bit = index * REGISTER_BITS;
   const at = HEADER_BYTES + (bit >> 3);
   const flipped = (denseRegister(bytes, index) ^ value) << (bit & 7);
   bytes[at] = (bytes[at] as number) ^ flipped;
   if (flipped > 0xff) bytes[at + 1] = (bytes[at + 1] as number) ^ (flipped >> 8);
+}
+
+function setDenseWord(bytes: Uint8Array, at: number, word: number): void {
+  const bits = (word & 0x3f) | ((word & 0x3f00) >> 2) | ((word & 0x3f_0000) >> 4) | ((word & 0x3f00_0000) >> 6);
+  const to = HEADER_BYTES + 3 * at;
+  bytes[to] = bits;
+  bytes[to + 1] = bits >> 8;
+  bytes[to + 2] = bits >> 16;
+}
+
+/** Views registers of one byte each as words of four. */
+function wordsOf(registers: Uint8Array): Int32Array {
+  return new Int32Array(registers.buffer, registers.byteOffset, REGISTERS / 4);
 }
 
 const EMPTY_SKETCH = new Uint8Array(HEADER_BYTES + 2);
@@ -128,8 +155,8 @@ export type RegisterRaise = readonly [index: number, value: number];
 
 /** A HyperLogLog. It copies the string that it was opened on before the first change. */
 export class Sketch {
-  /** The changes since the sketch was opened, in order. */
-  readonly raises: RegisterRaise[] = [];
+  /** Each change as its register's index, followed by REGISTER_BITS of its value. */
+  readonly #raises: number[] = [];
   readonly #meter: Meter;
   #bytes: Uint8Array;
   #isCopy = false;
@@ -145,6 +172,11 @@ export class Sketch {
 
   get bytes(): Uint8Array {
     return this.#bytes;
+  }
+
+  /** The changes since the sketch was opened, in order. */
+  get raises(): readonly RegisterRaise[] {
+    return this.#raises.map((raise) => [raise >> REGISTER_BITS, raise & REGISTER_MASK]);
   }
 
   get isDense(): boolean {
@@ -176,8 +208,21 @@ export class Sketch {
   /** Raises a register to `value`. Returns false if it was at least that already. */
   raise(index: number, value: number): boolean {
     const hasChanged = this.#raise(index, value);
-    if (hasChanged) this.raises.push([index, value]);
+    if (hasChanged) this.#raises.push((index << REGISTER_BITS) | value);
     return hasChanged;
+  }
+
+  /** Raises every register to its value in `registers`, one byte each. */
+  raiseAll(registers: Uint8Array): void {
+    const words = wordsOf(registers);
+    for (let at = 0; at < words.length; at++) {
+      const old = this.isDense ? denseWord(this.#bytes, at) : 0;
+      if (maxOfBytes(old, words[at] as number) === old) continue;
+      for (let index = 4 * at; index < 4 * at + 4; index++) {
+        const value = registers[index] as number;
+        if (value > 0) this.raise(index, value);
+      }
+    }
   }
 
   #raise(index: number, value: number): boolean {
@@ -252,7 +297,7 @@ export class Sketch {
     const bytes = new Uint8Array(DENSE_BYTES);
     bytes.set(this.#bytes.subarray(0, HEADER_BYTES));
     bytes[ENCODING_AT] = DENSE;
-    this.registers().forEach((value, index) => setDenseRegister(bytes, index, value));
+    wordsOf(this.registers()).forEach((word, at) => setDenseWord(bytes, at, word));
     this.#bytes = bytes;
     this.#isCopy = true;
   }
@@ -267,9 +312,8 @@ export class Sketch {
     this.chargePass();
     const bytes = this.#bytes;
     if (this.isDense) {
-      for (let index = 0; index < REGISTERS; index++) {
-        registers[index] = Math.max(registers[index] as number, denseRegister(bytes, index));
-      }
+      const words = wordsOf(registers);
+      for (let at = 0; at < words.length; at++) words[at] = maxOfBytes(words[at] as number, denseWord(bytes, at));
       return registers;
     }
     let first = 0;
