@@ -20,26 +20,37 @@ const SAMPLES = 8;
 /** The assumed size of an element that cannot be read, because another replica holds the partition. */
 const UNKNOWN_ELEMENT_BYTES = 64;
 
-/** The call that samples each type, and how often the type stores the bytes of an element. */
-const SAMPLING: Readonly<Record<CollectionType, readonly [call: string, copies: number]>> = {
-  hash: [`hrandfield -${SAMPLES} withvalues`, 1],
-  list: [`lrange 0 ${SAMPLES - 1}`, 1],
-  set: [`srandmember -${SAMPLES}`, 2],
-  zset: [`zrandmember -${SAMPLES} withscores`, 2],
-  stream: [`xrange - + count ${SAMPLES}`, 1],
+interface Sampling {
+  readonly call: string;
+  /** The words of an element in the call's reply. */
+  readonly words: number;
+  /** How often the type stores the bytes of an element. */
+  readonly copies: number;
+}
+
+/** As in Redis, most samples are the first elements. A random field of a hash would take several seeks. */
+const SAMPLING: Readonly<Record<CollectionType, Sampling>> = {
+  hash: { call: `hscan 0 count ${SAMPLES}`, words: 2, copies: 1 },
+  list: { call: `lrange 0 ${SAMPLES - 1}`, words: 1, copies: 1 },
+  set: { call: `srandmember -${SAMPLES}`, words: 1, copies: 2 },
+  zset: { call: `zscan 0 count ${SAMPLES}`, words: 2, copies: 2 },
+  stream: { call: `xrange - + count ${SAMPLES}`, words: 1, copies: 1 },
 };
+
+function meanElementBytes(read: Read, name: KeyString, { call, words }: Sampling): number {
+  const [command = '', ...rest] = call.split(' ');
+  const reply = read(callNamed(command), [name, ...rest].map(latin1ToBytes));
+  if (isError(reply)) return UNKNOWN_ELEMENT_BYTES;
+  const sample = (command.endsWith('scan') ? (reply as readonly Reply[])[1] : reply) as readonly Reply[];
+  return encodedSizeOf(sample) / Math.max(1, sample.length / words);
+}
 
 /** The bytes that a value takes in the checkpoint: exact for a string or a packed collection, otherwise estimated. */
 export function storedBytes(read: Read, name: KeyString, item: Item): number {
   const { end, start, type } = item;
   if (type === undefined || collectionId(item) === PACKED) return end - start;
-  const [call, copies] = SAMPLING[type];
-  const [command = '', ...rest] = call.split(' ');
-  const sample = read(callNamed(command), [name, ...rest].map(latin1ToBytes));
-  const length = collectionLength(item);
-  const sampled = type === 'list' || type === 'stream' ? Math.max(1, Math.min(length, SAMPLES)) : SAMPLES;
-  const elementBytes = isError(sample) ? UNKNOWN_ELEMENT_BYTES : encodedSizeOf(sample) / sampled;
-  return end - start + Math.round(length * copies * elementBytes);
+  const sampling = SAMPLING[type];
+  return end - start + Math.round(collectionLength(item) * sampling.copies * meanElementBytes(read, name, sampling));
 }
 
 /** The reply of MEMORY USAGE for an existing key. */
