@@ -76,11 +76,17 @@ export class ArchivedCluster {
     return until('the archive to have every keyspace', probe, { timeoutMs: 120_000 });
   }
 
-  /** A time after every acknowledged write, and before every later one. */
+  /** A time after every acknowledged write, and before every later one. Under load, the cluster's clock lags behind the host's. */
   async moment(): Promise<string> {
     await sleep(3);
-    const time = new Date().toISOString();
-    await sleep(3);
-    return time;
+    const timeMs = Date.now();
+    for (const { endpoints } of this.cluster.nodes) {
+      const hasPassed = async (): Promise<boolean> => {
+        const catalog = await fetch(`${endpoints.http}/admin/archive/catalog`);
+        return ((await catalog.json()) as { complete_ms: number }).complete_ms > timeMs + 3;
+      };
+      await until("the cluster's clock", hasPassed);
+    }
+    return new Date(timeMs).toISOString();
   }
 }

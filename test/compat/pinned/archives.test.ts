@@ -89,17 +89,14 @@ t.test('the archive of 0.9 exports and restores what that release did', async (t
   t.equal(verified.exit, 0, verified.stderr);
   // That release has served a leaderless keyspace from its last copy, which now has to be asked for by its time.
   const { copies } = JSON.parse((await run(['archive', 'show', target, '-o', 'json'])).stdout) as Overview;
-  const exported = async (at: string, keyspaces: readonly string[]): Promise<string[]> =>
-    (await run(['export', target, '--at', at, '--keyspace', ...keyspaces])).stdout.trimEnd().split('\n');
-  const copied = await Promise.all(Object.entries(copies).map(([name, [at = '']]) => exported(at, [name])));
+  const exported = async (at: string, keyspace: string): Promise<string[]> =>
+    (await run(['export', target, '--at', at, '--keyspace', keyspace])).stdout.trimEnd().split('\n');
+  const copied = await Promise.all(Object.entries(copies).map(([name, [at = '']]) => exported(at, name)));
   for (const [at, text] of Object.entries(exports)) {
     const lines = text.trimEnd().split('\n');
     const names = new Set(lines.map((line) => (JSON.parse(line) as { keyspace: string }).keyspace));
-    const chained = await exported(
-      at,
-      [...names].filter((name) => !(name in copies)),
-    );
-    t.strictSame([...chained, ...copied.flat()].sort(), lines.sort(), at);
+    const chained = await Promise.all([...names].filter((name) => !(name in copies)).map((name) => exported(at, name)));
+    t.strictSame([...chained, ...copied].flat().sort(), lines.sort(), at);
   }
   const cluster = await TestCluster.create(join(folder, 'new'), {
     replicas: 1,

@@ -93,7 +93,8 @@ t.test('every path says what it needs, and refuses strangers', async (t) => {
 t.test('the role backup reaches the routes of archivers and backups, and no key', async (t) => {
   const { paths } = (await app.ask('GET', '/openapi.json')).json as { paths: Record<string, Record<string, unknown>> };
   for (const [path, operations] of Object.entries(paths)) {
-    if (!path.startsWith('/admin/')) continue;
+    // Every user may open the stream of the page, which never ends.
+    if (!path.startsWith('/admin/') || path === '/admin/live') continue;
     for (const method of Object.keys(operations)) {
       const isRefused = async (who: string): Promise<boolean> => {
         const url = path.replaceAll(/\{\w+\}/g, 'x');
