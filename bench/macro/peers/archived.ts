@@ -5,8 +5,9 @@ import { Redis } from 'ioredis';
 import type { Overview } from '../../../src/transfer/archive/cluster/overview.js';
 import { EXECUTABLE, kvorum, processesOf, type RunningSystem, type SystemSpec } from './systems.js';
 
+const HEAP_FLAG = '--max-old-space-size=256';
 /** Runs the command line in the heap that suffices for an archive of any size. */
-export const SMALL_HEAP = ['--max-old-space-size=256', EXECUTABLE] as const;
+export const SMALL_HEAP = [HEAP_FLAG, EXECUTABLE] as const;
 
 /** Waits until the archive can restore the present moment. */
 export async function caughtUp(target: string): Promise<Overview> {
@@ -20,21 +21,21 @@ export async function caughtUp(target: string): Promise<Overview> {
 export async function startArchiver(
   target: string,
   { nodes = [] }: RunningSystem,
+  executable = EXECUTABLE,
 ): Promise<Pick<RunningSystem, 'pids' | 'stop'>> {
-  const args = [...SMALL_HEAP, 'archive', 'run', target, '--node', nodes.join(',')];
+  const args = [HEAP_FLAG, executable, 'archive', 'run', target, '--node', nodes.join(',')];
   const archiver = processesOf([spawn(process.execPath, args, { stdio: 'inherit' })]);
   await caughtUp(target);
   return archiver;
 }
 
-/** `kvorum-processes` with an archiver that writes to a directory. The archiver counts as one of its processes. */
-export const archived: SystemSpec = {
-  ...kvorum(3),
-  name: 'kvorum-archived',
-  start: async (folder, hasLeases) => {
+/** `kvorum-processes` with an archiver of the same build, which writes to a directory and counts as one of its processes. */
+export function archived(executable = EXECUTABLE): SystemSpec {
+  const cluster = kvorum(3, { executable });
+  const start: SystemSpec['start'] = async (folder, hasLeases) => {
     const target = join(folder, 'archive');
-    const running = await kvorum(3).start(folder, hasLeases);
-    const archiver = await startArchiver(target, running);
+    const running = await cluster.start(folder, hasLeases);
+    const archiver = await startArchiver(target, running, executable);
     const stop = async (): Promise<void> => {
       const { bytes, gaps, objects } = await caughtUp(target);
       process.stderr.write(`the archive has ${bytes} bytes in ${objects} objects, and ${gaps.length} gaps\n`);
@@ -42,8 +43,9 @@ export const archived: SystemSpec = {
       await running.stop();
     };
     return { ...running, pids: [...running.pids, ...archiver.pids], stop };
-  },
-};
+  };
+  return { ...cluster, name: 'kvorum-archived', start };
+}
 
 const PIPELINE = 500;
 

@@ -13,7 +13,6 @@ import { writeCheckpoints } from '../checkpoints.js';
 import { milliseconds, print, type Row } from '../output.js';
 import { processClock, processorUs, residentMiB } from '../processes.js';
 import { marksCell } from '../series.js';
-import { archived } from './archived.js';
 import { chosenSystems, withSystem } from './selection.js';
 import { kvorum, valkey, type RunningSystem, type SystemSpec } from './systems.js';
 
@@ -196,7 +195,7 @@ async function measure(subjects: readonly Subject[]): Promise<Row[]> {
 /** Starts the remaining systems, and measures them together with those that run already. */
 function startAndMeasure([spec, ...rest]: readonly SystemSpec[], started: readonly Subject[]): Promise<Row[]> {
   if (spec === undefined) return measure(started);
-  return withSystem(spec.protocol === 'kvorum' && spec !== archived ? kvorum(3) : spec, (running) => {
+  return withSystem(spec.protocol === 'kvorum' && spec.name !== 'kvorum-archived' ? kvorum(3) : spec, (running) => {
     const subject = new Subject(spec, running);
     return startAndMeasure(rest, [...started, subject]).finally(() => subject.close());
   });

@@ -10,11 +10,15 @@ export const SYSTEM_OPTIONS = '[--only kvorum,valkey] [--other <directories of b
 
 /**
  * The builds of `--other`, this build on each Node.js of `--node`, and the installed systems that `--only` names.
- * Without `--only`: this build and `peers`, with Redis in place of a missing Valkey.
+ * Without `--only`: this build and `peers`, with Redis in place of a missing Valkey. Beside `kvorum-archived` alone,
+ * the other builds get an archiver too.
  */
 export function chosenSystems(peers: readonly SystemSpec[]): SystemSpec[] {
+  const systemOf = argument('only') === 'kvorum-archived' ? archived : undefined;
   const others = [
-    ...(argument('other')?.split(',').map(otherKvorum) ?? []),
+    ...(argument('other')
+      ?.split(',')
+      .map((folder) => otherKvorum(folder, systemOf)) ?? []),
     ...(argument('node')?.split(',').map(kvorumOn) ?? []),
   ];
   const defaults = [kvorum(1), ...peers.map((spec) => (spec === valkey && spec.version() === null ? redis : spec))];
@@ -22,7 +26,7 @@ export function chosenSystems(peers: readonly SystemSpec[]): SystemSpec[] {
     ...(argument('only')?.split(',') ?? defaults.map(({ name }) => name)),
     ...others.map(({ name }) => name),
   ];
-  const known = [kvorum(1), ...others, kvorum(3), archived, valkey, redis, etcd];
+  const known = [kvorum(1), kvorum(3), archived(), ...others, valkey, redis, etcd];
   const systems = known.filter((spec) => names.includes(spec.name) && spec.version() !== null);
   for (const name of names) {
     if (!systems.some((spec) => spec.name === name)) process.stderr.write(`${name} is not installed: left out\n`);

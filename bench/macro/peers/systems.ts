@@ -130,15 +130,18 @@ export function kvorum(
   };
 }
 
-/** The build of Kvorum in `folder`, which gives it its name. */
-export function otherKvorum(folder: string): SystemSpec {
+/** The build of Kvorum in `folder`, which gives it its name. `systemOf` decides how the build runs. */
+export function otherKvorum(
+  folder: string,
+  systemOf = (executable: string): SystemSpec => kvorum(1, { executable }),
+): SystemSpec {
   const executable = join(folder, 'dist/src/cli/kvorum.cjs');
   if (!existsSync(executable)) throw new Error(`${folder} is no built checkout: it lacks ${executable}`);
   // An exported tree inside another checkout must not report the commit of that checkout.
   const version = (): string | null =>
     (existsSync(join(folder, '.git')) ? commitOf(folder) : null) ??
     versionOf(process.execPath, [executable, '--version'], /(\d[\d.]+)/);
-  return { ...kvorum(1, { executable }), name: `kvorum ${basename(folder)}`, version };
+  return { ...systemOf(executable), name: `kvorum ${basename(folder)}`, version };
 }
 
 /** This build on another executable of Node.js, whose version gives it its name. */
