@@ -108,7 +108,7 @@ t.test('the role backup reaches the routes of archivers and backups, and no key'
   const statusOf = async (method: Method, url: string, body?: object): Promise<number> =>
     (await app.ask(method, url, { headers: basic('archiver'), ...(body && { body }) })).status;
   t.equal(await statusOf('GET', '/admin/functions'), 200);
-  t.equal(await statusOf('POST', '/admin/functions', { libraries: [] }), 403);
+  t.equal(await statusOf('POST', '/admin/functions', { code_base64: [btoa('#!lua name=a')] }), 403);
   t.equal(await statusOf('GET', '/kv/x'), 403);
   t.equal(await statusOf('PUT', '/kv/x', { value: '1' }), 403);
   t.equal(await statusOf('DELETE', '/range?all=true'), 403);
