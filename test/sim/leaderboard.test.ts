@@ -33,8 +33,19 @@ for (const engine of ['raft', 'semisync'] as const) {
       engine,
       modes: ['mixed', 'transactions'],
       seeds: [0, 2],
-      rare: ({ mixed: { leaderboardReads, leaderboardsFenced, leaderboardWrites }, snapshotsInstalled, splits }) =>
-        above({ leaderboardReads, leaderboardsFenced, leaderboardWrites, snapshotsInstalled, splits }),
+      rare: ({
+        mixed: { largeStringReplies, leaderboardReads, leaderboardsFenced, leaderboardWrites },
+        snapshotsInstalled,
+        splits,
+      }) =>
+        above({
+          largeStringReplies,
+          leaderboardReads,
+          leaderboardsFenced,
+          leaderboardWrites,
+          snapshotsInstalled,
+          splits,
+        }),
     },
     { engine, modes: ['mixed', 'transactions', 'repair'], seeds: [0, 2] },
   );

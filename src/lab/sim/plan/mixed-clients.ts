@@ -26,6 +26,7 @@ export const MIXED_CLIENT_KINDS = [
   'fields',
   'merging',
   'leaderboard',
+  'large-string',
   'cache',
   'stream',
   'import',

@@ -19,6 +19,7 @@ import { FieldsClient } from './fields.js';
 import { flushClient } from './flush.js';
 import { functionsClient } from './functions.js';
 import { ImportClient } from './import.js';
+import { LargeStringClient } from './large-string.js';
 import { LeaderboardClient } from './leaderboard.js';
 import { LockClient } from './lock.js';
 import { mergingClient } from './merging.js';
@@ -63,6 +64,7 @@ const CLIENTS: Readonly<Record<MixedClientKind, (parts: ClientParts) => MixedCli
   tracking: (parts) => new TrackingClient(parts),
   merging: mergingClient,
   leaderboard: (parts) => new LeaderboardClient(parts),
+  'large-string': (parts) => new LargeStringClient(parts),
   ioredis: (parts) => new Application(parts, ioredis),
   'redis-py': (parts) => new Application(parts, redisPy),
   balanced: (parts) => new Application(parts, balanced),

@@ -73,6 +73,8 @@ export interface MixedStatistics {
   leaderboardWrites: number;
   leaderboardReads: number;
   leaderboardsFenced: number;
+  /** The replies that were compared with the model of a large string. */
+  largeStringReplies: number;
   /** The values in clients' caches that were invalidated by name. */
   cachedInvalidated: number;
   /** The cached values that proved current: those read before the cluster had converged, and those read afterwards. */
@@ -134,6 +136,7 @@ export function createMixedStatistics(): MixedStatistics {
     leaderboardWrites: 0,
     leaderboardReads: 0,
     leaderboardsFenced: 0,
+    largeStringReplies: 0,
     cachedInvalidated: 0,
     cachedThroughFaults: 0,
     cachedCompared: 0,

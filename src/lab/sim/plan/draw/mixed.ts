@@ -82,7 +82,7 @@ export function withMixedWorkload(plan: Plan, seed: number, options: DrawOptions
       ...(mayImport && chance(prng.fork('setup'), SETUP.chance) && { setupMs: SETUP.withinMs }),
       clocksAheadMs,
       clients: drawMixedClients(prng.fork('clients'), plan, timeFromMs).filter(
-        ({ kind }) => kind !== 'leaderboard' || options.transactions === true,
+        ({ kind }) => (kind !== 'leaderboard' && kind !== 'large-string') || options.transactions === true,
       ),
     },
   };

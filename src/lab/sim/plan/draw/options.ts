@@ -12,7 +12,7 @@ export interface DrawOptions {
   readonly idle?: boolean | undefined;
   /** Whether some clients write keys with a TTL. Leader-based engines only. */
   readonly expiry?: boolean | undefined;
-  /** Whether some clients run transactions and scripts; with `mixed`, on a leaderboard. Leader-based engines only. */
+  /** Whether some clients run transactions and scripts; with `mixed`, on a leaderboard and a large string. Leader-based engines only. */
   readonly transactions?: boolean | undefined;
   /** Whether the keyspace has partitions placed on subsets of the replicas. */
   readonly placed?: boolean | undefined;
