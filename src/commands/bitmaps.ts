@@ -4,6 +4,8 @@ import { addNew, SegmentedMap } from '../base/segmented-map.js';
 import { identityHeapBytes } from '../kv/collections/member-identity.js';
 import { HEAP, STRIDE_BYTES } from '../kv/collections/meter.js';
 import { REDIS_7_4_LEVEL } from '../kv/feature-level.js';
+import { byteOf, lengthOf, type Patch } from '../kv/paged-string.js';
+import type { Item } from '../kv/types.js';
 import { clampRange, cStringOf, integerOf, isReversed, stringOf, valueOf, wordOf } from './arguments.js';
 import { defineCommands, type Arguments, type Run } from './definition.js';
 import type { ArgumentList } from './facts.js';
@@ -70,14 +72,14 @@ const setbit: Run = (tx, args) => {
   const bit = integerOf(args[2]);
   if (bit !== 0n && bit !== 1n) return BAD_BIT;
   const name = stringOf(args[0]);
-  const before = valueOf(tx.string(name));
   const at = offset >> 3;
+  const before = byteOf(tx.string(name), at);
   const mask = 0x80 >> (offset & 7);
-  const byte = before[at] ?? 0;
+  const byte = before ?? 0;
   const changed = bit === 1n ? byte | mask : byte & ~mask;
   // An unchanged value is not written, so that it neither fails a WATCH nor publishes an event.
-  if (changed !== before[at]) {
-    tx.edit(name, at + 1)[at] = changed;
+  if (changed !== before) {
+    tx.edit(name, at + 1, [[at, changed]]);
     tx.notify(SETBIT_EVENT, name);
   }
   return (byte & mask) === 0 ? 0 : 1;
@@ -86,7 +88,7 @@ const setbit: Run = (tx, args) => {
 const getbit: Run = (tx, args) => {
   const offset = bitOffset(tx, integerOf(args[1]), false);
   if (isError(offset)) return offset;
-  const byte = valueOf(tx.string(stringOf(args[0])))[Math.floor(offset / 8)] ?? 0;
+  const byte = byteOf(tx.string(stringOf(args[0])), Math.floor(offset / 8)) ?? 0;
   return (byte >> (7 - (offset & 7))) & 1;
 };
 
@@ -400,12 +402,12 @@ function parseSteps(tx: Transaction, args: Arguments, readOnly: boolean): readon
 
 /** A value with the bytes that BITFIELD has written so far, by offset. */
 interface Patched {
-  readonly value: Uint8Array;
+  readonly value: Item | null;
   readonly written: Map<number, number>;
 }
 
 function byteAt({ value, written }: Patched, at: number): number {
-  return written.get(at) ?? value[at] ?? 0;
+  return written.get(at) ?? byteOf(value, at) ?? 0;
 }
 
 /** Reads a field. Bits beyond the end of the value are 0. */
@@ -458,9 +460,16 @@ function runStep(tx: Transaction, value: Patched, step: Step): Reply {
 function differs(tx: Transaction, { value, written }: Patched): boolean {
   for (const [at, byte] of written) {
     tx.budget.chargeLocal(SURCHARGE.writtenByte);
-    if (byte !== value[at]) return true;
+    if (byte !== byteOf(value, at)) return true;
   }
   return false;
+}
+
+function* patchesOf(tx: Transaction, { written }: Patched): Generator<Patch> {
+  for (const patch of written) {
+    tx.budget.chargeLocal(SURCHARGE.writtenByte);
+    yield patch;
+  }
 }
 
 function bitfield(readOnly: boolean): Run {
@@ -469,7 +478,7 @@ function bitfield(readOnly: boolean): Run {
     if (isError(steps)) return steps;
     const name = stringOf(args[0]);
     tx.budget.charge(FIELD_WORK * steps.length);
-    const before = valueOf(tx.string(name));
+    const before = tx.string(name);
     const patched: Patched = { value: before, written: new SegmentedMap() };
     const changes = steps.filter(({ op }) => op !== 'get');
     if (changes.length === 0) return steps.map((step) => runStep(tx, patched, step));
@@ -478,12 +487,8 @@ function bitfield(readOnly: boolean): Run {
     if (length > tx.valueBytes) return OFFSET_OVER_LIMIT;
     const replies = steps.map((step) => runStep(tx, patched, step));
     // An unchanged value is not written, so that it neither fails a WATCH nor publishes an event.
-    if (length > before.length || differs(tx, patched)) {
-      const value = tx.edit(name, length);
-      for (const [at, byte] of patched.written) {
-        tx.budget.chargeLocal(SURCHARGE.writtenByte);
-        value[at] = byte;
-      }
+    if (length > lengthOf(before) || differs(tx, patched)) {
+      tx.edit(name, length, patchesOf(tx, patched));
       tx.notify(SETBIT_EVENT, name);
     }
     return replies;

@@ -267,6 +267,11 @@ export class Budget {
     this.charge(Math.floor(bytes / COPIED_BYTES_PER_UNIT));
   }
 
+  /** Like `chargeBytes`, for a copy that only some replicas make. */
+  chargeLocalBytes(bytes: number): void {
+    this.chargeLocal(Math.floor(bytes / COPIED_BYTES_PER_UNIT));
+  }
+
   /** Throws unless `bytes` of keys and values may be staged. */
   checkStaged(bytes: number): void {
     this.#stagedBytes = bytes;

@@ -3,6 +3,7 @@ import { latin1Slice, latin1ToBytes } from '../../native-like/bytes/index.js';
 import { LIMITS } from '../base/limits.js';
 import { integerBytes, isInt64, parseInt64 } from '../kv/integer.js';
 import type { Item, KeyString, Operation } from '../kv/types.js';
+import { lengthOf, sliceOf } from '../kv/paged-string.js';
 import { joined, lengthsOf, matchesOf } from './algorithms/lcs.js';
 import { addLongDoubles, formatLongDouble, parseLongDouble, type ParsedLongDouble } from './algorithms/long-double.js';
 import { clampRange, integerOf, isReversed, LLONG_MIN, stringOf, valueOf, wordOf } from './arguments.js';
@@ -65,9 +66,9 @@ const getrange: Run = (tx, args) => {
   const from = integerOf(args[1]);
   const to = integerOf(args[2]);
   if (from === null || to === null) return NOT_AN_INTEGER;
-  const value = valueOf(tx.string(stringOf(args[0])));
-  const range = isReversed(from, to) ? null : clampRange(from, to, value.length);
-  return range === null ? new Uint8Array(0) : value.subarray(range[0], range[1] + 1);
+  const item = tx.string(stringOf(args[0]));
+  const range = isReversed(from, to) ? null : clampRange(from, to, lengthOf(item));
+  return item === null || range === null ? new Uint8Array(0) : sliceOf(item, range[0], range[1] + 1);
 };
 
 /** The limit for the table of LCS: 64 MiB, and about 50 ms during which the replica does nothing else. */
@@ -441,10 +442,7 @@ export const STRING_COMMANDS = defineCommands('string', [
     summary: 'Get the length of the value stored in a key',
     flags: ['readonly', 'fast'],
     arguments: [key('RO')],
-    run(tx, args) {
-      const item = tx.string(stringOf(args[0]));
-      return item === null ? 0 : item.end - item.start;
-    },
+    run: (tx, args) => lengthOf(tx.string(stringOf(args[0]))),
   },
   {
     name: 'getrange',
@@ -635,12 +633,11 @@ export const STRING_COMMANDS = defineCommands('string', [
     run(tx, args) {
       const name = stringOf(args[0]);
       const before = tx.string(name);
-      const value = valueOf(before);
       const suffix = args[1] as Uint8Array;
-      const length = value.length + suffix.length;
+      const length = lengthOf(before) + suffix.length;
       if (length > tx.valueBytes) return TOO_LONG;
       if (before === null) tx.put(name, new Uint8Array(suffix), null);
-      else tx.edit(name, length).set(suffix, value.length);
+      else tx.edit(name, length, [[lengthOf(before), suffix]]);
       tx.notify(EVENT.append, name);
       return length;
     },
@@ -658,15 +655,14 @@ export const STRING_COMMANDS = defineCommands('string', [
       if (offset === null) return NOT_AN_INTEGER;
       if (offset < 0n) return { error: 'ERR offset is out of range' };
       const name = stringOf(args[0]);
-      const value = valueOf(tx.string(name));
+      const length = lengthOf(tx.string(name));
       const written = args[2] as Uint8Array;
-      if (written.length === 0) return value.length;
+      if (written.length === 0) return length;
       const end = offset + BigInt(written.length);
       if (end > BigInt(tx.valueBytes)) return end > REDIS_STRING_BYTES ? TOO_LONG_FOR_REDIS : TOO_LONG;
-      const changed = tx.edit(name, Number(end));
-      changed.set(written, Number(offset));
+      tx.edit(name, Number(end), [[Number(offset), written]]);
       tx.notify(stringEvent('setrange'), name);
-      return changed.length;
+      return Math.max(length, Number(end));
     },
   },
   {

@@ -10,7 +10,9 @@ import type { ElementChanges, ElementReader } from '../kv/collections/elements.j
 import { firstFieldExpiryOf, hasOnlyExpiredFields } from '../kv/collections/field-expiry.js';
 import { copyLiveFields, Hash } from '../kv/collections/hash.js';
 import { OpenCollection, type ElementAccess } from '../kv/collections/open-collection.js';
+import { PAGED_STRINGS_LEVEL } from '../kv/feature-level.js';
 import { CHANGE_BYTES, Overlay } from '../kv/overlay.js';
+import { lengthOf, PAGE_BYTES, pagedItem, PagedString, type Patch } from '../kv/paged-string.js';
 import {
   encodePrivate,
   FLUSHED,
@@ -98,11 +100,10 @@ export interface Transaction {
   /** Replaces a key's value; `value` must not change afterwards. A null expiry makes the key persistent. */
   put(key: KeyString, value: Uint8Array, expiresAtMs: number | null, isRaw?: boolean): void;
   /**
-   * Stages the key's value, zero-extended to at least `length` bytes, and returns it for the command to modify. The key
-   * keeps its expiry. Repeated edits of a large value share one copy, so items read earlier may show the modification,
-   * and the command must not fail afterwards.
+   * Zero-extends a string to at least `length` bytes, and writes patches within them. The key keeps its expiry. Below
+   * PAGED_STRINGS_LEVEL, items read earlier may show the patches, and the command must not fail afterwards.
    */
-  edit(key: KeyString, length: number): Uint8Array;
+  edit(key: KeyString, length: number, patches: Iterable<Patch>): void;
   /** Deletes a key. Returns false if it was absent. */
   delete(key: KeyString): boolean;
   /** Deletes all keys, and the loads and moves in progress. */
@@ -130,7 +131,7 @@ export interface Transaction {
   idleSeconds?(key: KeyString): number;
 }
 
-/** Values above this size are copied once per transaction, not once per command: a bitmap may get 10,000 SETBITs. */
+/** Values above this size are edited by pages, and read once per transaction: a bitmap may get 10,000 SETBITs. */
 const LARGE_VALUE_BYTES = 4096;
 /** Copying into fresh memory costs this many plain copies, because of page faults and garbage collection. */
 const ALLOCATION_FACTOR = 3;
@@ -332,7 +333,7 @@ export abstract class KeyWrites extends MeteredReads {
 
   protected write(
     key: KeyString,
-    source: Uint8Array,
+    source: Uint8Array | PagedString,
     end: number,
     expiresAtMs: number | null,
     kind?: 'raw' | CollectionType,
@@ -342,9 +343,11 @@ export abstract class KeyWrites extends MeteredReads {
     const createRevision = before === null ? modRevision : before.createRevision;
     const version = before === null ? 1 : before.version + 1;
     const item: { -readonly [Field in keyof Item]: Item[Field] } =
-      expiresAtMs === null
-        ? { source, start: 0, end, createRevision, modRevision, version }
-        : { source, start: 0, end, createRevision, modRevision, version, expiresAtMs };
+      source instanceof PagedString
+        ? pagedItem(source, createRevision, modRevision, version, expiresAtMs ?? 0)
+        : expiresAtMs === null
+          ? { source, start: 0, end, createRevision, modRevision, version }
+          : { source, start: 0, end, createRevision, modRevision, version, expiresAtMs };
     if (kind === 'raw') item.isRaw = true;
     else if (kind !== undefined) item.type = kind;
     if (before === null) this.notify(CREATED, key);
@@ -395,7 +398,7 @@ export class StagedTransaction extends KeyWrites implements Transaction {
   /** The last lookup in the underlying state, cached because most writes follow a read of the same key. */
   #readKey: KeyString | null = null;
   #readItem: Item | null = null;
-  /** Buffers from `edit` that only one staged item refers to. */
+  /** Buffers from `#editedWhole` that only one staged item refers to. */
   #editable: Set<ArrayBufferLike> | null = null;
 
   /** The staged records of collections; null until one is opened. */
@@ -555,7 +558,9 @@ export class StagedTransaction extends KeyWrites implements Transaction {
 
   setExpiry(key: KeyString, expiresAtMs: number | null): void {
     const item = this.#existing(key);
-    this.#putLike(item, key, valueOf(item), expiresAtMs);
+    if (item.type === undefined && this.#isPaged(lengthOf(item)))
+      this.write(key, PagedString.of(item), lengthOf(item), expiresAtMs, item.isRaw && 'raw');
+    else this.#putLike(item, key, valueOf(item), expiresAtMs);
   }
 
   rename(from: KeyString, to: KeyString): void {
@@ -591,10 +596,31 @@ export class StagedTransaction extends KeyWrites implements Transaction {
     else this.write(key, value, value.length, expiresAtMs, model.type);
   }
 
-  edit(key: KeyString, length: number): Uint8Array {
+  #isPaged(length: number): boolean {
+    return length > LARGE_VALUE_BYTES && this.level >= PAGED_STRINGS_LEVEL;
+  }
+
+  edit(key: KeyString, length: number, patches: Iterable<Patch>): void {
     const before = this.current(key);
-    const oldLength = before === null ? 0 : before.end - before.start;
-    const end = Math.max(oldLength, length);
+    const end = Math.max(lengthOf(before), length);
+    const source = this.#isPaged(end)
+      ? this.#editedPages(key, before, end, patches)
+      : this.#editedWhole(before, end, patches);
+    this.write(key, source, end, before?.expiresAtMs ?? null, 'raw');
+  }
+
+  #editedPages(key: KeyString, before: Item | null, end: number, patches: Iterable<Patch>): PagedString {
+    const { budget } = this;
+    const old = PagedString.of(before);
+    // A join has no budget at hand. Each further one in a request follows a growth or an edit, which pays for it.
+    if (old.isJoined && this.#changes.has(key)) budget.chargeLocalBytes(ALLOCATION_FACTOR * old.length);
+    budget.chargeBytes(ALLOCATION_FACTOR * (end - old.length));
+    return old.patched(end, patches, () => budget.chargeBytes(ALLOCATION_FACTOR * PAGE_BYTES));
+  }
+
+  /** Below PAGED_STRINGS_LEVEL, the edits of a large value in one transaction share one copy. Logged charges depend on that. */
+  #editedWhole(before: Item | null, end: number, patches: Iterable<Patch>): Uint8Array {
+    const oldLength = lengthOf(before);
     const isEditable = before !== null && this.#editable?.has(before.source.buffer) === true;
     let source = before?.source;
     if (source === undefined || !isEditable || end > source.length) {
@@ -606,8 +632,11 @@ export class StagedTransaction extends KeyWrites implements Transaction {
       if (before !== null) source.set(before.source.subarray(before.start, before.end));
       if (end > LARGE_VALUE_BYTES) (this.#editable ??= new Set()).add(source.buffer);
     }
-    this.write(key, source, end, before?.expiresAtMs ?? null, 'raw');
-    return end === source.length ? source : source.subarray(0, end);
+    for (const [at, bytes] of patches) {
+      if (typeof bytes === 'number') source[at] = bytes;
+      else source.set(bytes, at);
+    }
+    return source;
   }
 
   /** Protects the values that `reply` refers to from later edits. */
@@ -726,8 +755,4 @@ export class StagedTransaction extends KeyWrites implements Transaction {
     this.done.length = to.done;
     this.#savepoint = null;
   }
-}
-
-function lengthOf(item: Item | null): number {
-  return item === null ? 0 : item.end - item.start;
 }

@@ -1,6 +1,7 @@
 import type { Revision } from '../base/brand.js';
 import { collectionLength, summaryOfLength } from './collections/header.js';
 import { asWatched } from './locks.js';
+import { pagedItem, PagedString } from './paged-string.js';
 import { COLLECTION_TYPES, type CollectionType, type Item, type KeyString } from './types.js';
 
 const PAGE_ROWS = 128;
@@ -32,7 +33,7 @@ const NO_REFERENCES = Array.from({ length: PAGE_ROWS * REFERENCES }, () => null)
 
 interface Page<Note> {
   readonly numbers: Float64Array;
-  readonly references: (KeyString | Uint8Array | Note | null)[];
+  readonly references: (KeyString | Uint8Array | PagedString | Note | null)[];
 }
 
 /**
@@ -47,7 +48,7 @@ export class ChangeRows<Note> {
   #removed = 0;
 
   /** Adds a row without an item. */
-  push(revision: number, bytes: number, key: KeyString | null, source: Uint8Array | null): void {
+  push(revision: number, bytes: number, key: KeyString | null, source: Uint8Array | PagedString | null): void {
     if (this.#removed + this.length === PAGE_ROWS * this.#pages.length) {
       this.#pages.push({ numbers: new Float64Array(PAGE_ROWS * NUMBERS), references: NO_REFERENCES.slice() });
     }
@@ -63,7 +64,7 @@ export class ChangeRows<Note> {
   /** Adds a row with an item. Of a collection it keeps no header, which would pin a slab, but only the length. */
   pushItem(revision: number, bytes: number, key: KeyString, item: Item): void {
     const { type } = item;
-    this.push(revision, bytes, key, type === undefined ? item.source : null);
+    this.push(revision, bytes, key, type === undefined ? (item.pages ?? item.source) : null);
     const { numbers } = this.#pageOf(this.length - 1);
     const at = this.#slotOf(this.length - 1) * NUMBERS;
     if (type === undefined) numbers[at + KIND] = item.isRaw === true ? RAW_STRING : STRING;
@@ -98,6 +99,7 @@ export class ChangeRows<Note> {
     return this.#reference(row, KEY) as KeyString | null;
   }
 
+  /** The source of a row without an item. */
   sourceAt(row: number): Uint8Array | null {
     return this.#reference(row, SOURCE) as Uint8Array | null;
   }
@@ -114,7 +116,8 @@ export class ChangeRows<Note> {
   itemAt(row: number): Item | null {
     const kind = this.#number(row, KIND);
     if (kind === NO_ITEM) return null;
-    const source = this.sourceAt(row) ?? summaryOfLength(this.#number(row, END));
+    const stored = this.#reference(row, SOURCE) as Uint8Array | PagedString | null;
+    const source = stored ?? summaryOfLength(this.#number(row, END));
     // `| 0` gives small integers: one double would make V8 box these fields in all items.
     const start = kind < 0 ? this.#number(row, START) | 0 : 0;
     const end = kind < 0 ? this.#number(row, END) | 0 : source.length;
@@ -123,9 +126,11 @@ export class ChangeRows<Note> {
     const version = this.#number(row, VERSION);
     const expiresAtMs = this.#number(row, EXPIRES_AT_MS);
     const item: { -readonly [Field in keyof Item]: Item[Field] } =
-      expiresAtMs === 0
-        ? { source, start, end, createRevision, modRevision, version }
-        : { source, start, end, createRevision, modRevision, version, expiresAtMs };
+      source instanceof PagedString
+        ? pagedItem(source, createRevision, modRevision, version, expiresAtMs)
+        : expiresAtMs === 0
+          ? { source, start, end, createRevision, modRevision, version }
+          : { source, start, end, createRevision, modRevision, version, expiresAtMs };
     if (kind === RAW_STRING) item.isRaw = true;
     else if (kind >= 0) item.type = COLLECTION_TYPES[kind] as CollectionType;
     return item;

@@ -5,6 +5,7 @@ import { endOf, firstFieldExpiryOf } from './collections/field-expiry.js';
 import { detach } from './collections/record-slabs.js';
 import { ExpiryHeap } from './expiry-heap.js';
 import { Memtable } from './memtable.js';
+import { pagedItem, PagedString } from './paged-string.js';
 import { COLLECTION_TYPES, type CollectionType, type Item } from './types.js';
 
 // The row of an entry is five 64-bit floats followed by four 32-bit integers.
@@ -48,7 +49,7 @@ export class ItemMemtable extends Memtable<Item> {
   readonly expiringFields = new ExpiryHeap(this.keys);
   protected readonly entryBytes = ROW_BYTES;
   /** The buffer that holds each entry's value: usually the payload of a log entry. */
-  readonly #sources: (Uint8Array | null)[] = [];
+  readonly #sources: (Uint8Array | PagedString | null)[] = [];
   /** The entries whose values may be views of slabs. */
   readonly #inSlabs = new Set<number>();
   /** The number of current headers in each block. */
@@ -127,7 +128,7 @@ export class ItemMemtable extends Memtable<Item> {
   }
 
   valueAt(entry: number): Item | null {
-    const source = this.#sources[entry] as Uint8Array | null;
+    const source = this.#sources[entry] as Uint8Array | PagedString | null;
     if (source === null) return null;
     const floats = this.#floats;
     const integers = this.#integers;
@@ -138,9 +139,11 @@ export class ItemMemtable extends Memtable<Item> {
     const version = floats[entry * FLOATS + VERSION] as number;
     const expiresAtMs = floats[entry * FLOATS + EXPIRES_AT_MS] as number;
     const item: { -readonly [Field in keyof Item]: Item[Field] } =
-      expiresAtMs === 0
-        ? { source, start, end, createRevision, modRevision, version }
-        : { source, start, end, createRevision, modRevision, version, expiresAtMs };
+      source instanceof PagedString
+        ? pagedItem(source, createRevision, modRevision, version, expiresAtMs)
+        : expiresAtMs === 0
+          ? { source, start, end, createRevision, modRevision, version }
+          : { source, start, end, createRevision, modRevision, version, expiresAtMs };
     const trait = integers[entry * INTEGERS + TRAIT];
     if (trait === RAW) item.isRaw = true;
     else if (trait === LOCK) item.isLock = true;
@@ -157,7 +160,7 @@ export class ItemMemtable extends Memtable<Item> {
       return;
     }
     this.#stored++;
-    this.setValue(entry, item.source, item.start, item.end);
+    this.setValue(entry, item.pages ?? item.source, item.start, item.end);
     this.setMetadata(entry, item.createRevision, item.modRevision, item.version, item.expiresAtMs ?? 0);
     if (item.isRaw === true) this.#integers[entry * INTEGERS + TRAIT] = RAW;
     else if (item.downtimeMs !== undefined) {
@@ -220,7 +223,7 @@ export class ItemMemtable extends Memtable<Item> {
     }
   }
 
-  setValue(entry: number, source: Uint8Array | null, start: number, end: number): void {
+  setValue(entry: number, source: Uint8Array | PagedString | null, start: number, end: number): void {
     const integers = this.#integers;
     if (integers[entry * INTEGERS + TRAIT] === HAS_EXPIRING_FIELDS) {
       this.expiringFields.set(entry, 0);

@@ -765,8 +765,10 @@ export class KvState implements KvReader {
   #store(entry: number, key: KeyString, item: Item | null): void {
     const { active } = this.#layers;
     const bytes = item === null ? 0 : item.end - item.start;
-    if (bytes >= COUNTED_VALUE_BYTES) this.#largeValueBytes += Math.max(0, bytes - active.valueBytesAt(entry));
-    active.writtenBytes += key.length + bytes;
+    const growth = Math.max(0, bytes - active.valueBytesAt(entry));
+    if (bytes >= COUNTED_VALUE_BYTES) this.#largeValueBytes += growth;
+    // An edited string takes the place of its last version, and pins no log entry.
+    active.writtenBytes += item?.pages === undefined ? key.length + bytes : growth;
     active.store(entry, item);
     this.usage?.add(key, item);
     if (item === null) this.#hasDeletes = true;

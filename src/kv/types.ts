@@ -5,6 +5,7 @@ import type { Reply } from '../lua/reply.js';
 import type { ElementReader } from './collections/elements.js';
 import type { ScriptCaller } from './script-caller.js';
 import type { RisingClock } from '../base/rising-clock.js';
+import type { PagedString } from './paged-string.js';
 
 /**
  * A key as a byte string: one character, U+0000 to U+00FF (latin1), per byte. Any bytes are a key, Map lookups are
@@ -64,6 +65,8 @@ export interface Item extends ValueRef {
   readonly downtimeMs?: number;
   /** The type of a collection, whose value is an internal header (collections/header.ts); absent for a string. */
   readonly type?: CollectionType;
+  /** The value of a large string that was edited. Reading `source` may then copy all of it. */
+  readonly pages?: PagedString;
 }
 
 /** The precondition of a put or delete. If it fails, the result is `unmet` and nothing changes. */

@@ -13,6 +13,7 @@ import type { DecodedCommand } from '../../../kv/command-decoder.js';
 import { CommandFailure, contained } from '../../../kv/containment.js';
 import { areRenewals, joinsQueue, prolonged, renewed } from '../../../kv/locks.js';
 import { CHANGE_BYTES, Overlay, PROGRESS_CHANGES } from '../../../kv/overlay.js';
+import { lengthOf } from '../../../kv/paged-string.js';
 import { IMPORT_MODE, privateItem, REWIND, rewindStateOf } from '../../../kv/private-records.js';
 import type {
   Calls,
@@ -289,10 +290,9 @@ export class Projection {
       const before = top.keys.items.get(key);
       top.keys.set(key, item);
       bytes += before === undefined ? CHANGE_BYTES : 0;
-      bytes += Math.max(
-        0,
-        (item === null ? 0 : item.end - item.start) - (before?.type === undefined ? 0 : before.end - before.start),
-      );
+      bytes +=
+        item?.pages?.takeNewBytes() ??
+        Math.max(0, lengthOf(item) - (before?.type === undefined ? 0 : lengthOf(before)));
     });
     if (hasChanges)
       elementChanges.forEach((value, key) => {

@@ -1,0 +1,73 @@
+import { inspect } from 'node:util';
+import t from 'tap';
+import { createPrng } from '../../../src/base/prng.js';
+import { PAGED_STRINGS_LEVEL } from '../../../src/kv/feature-level.js';
+import type { KvStateMachine } from '../../../src/state-machine/index.js';
+import { withTime } from '../../../src/kv/batch-time.js';
+import { applyAll, batchOf, bytes, fresh } from '../kv/support.js';
+import { plain } from '../lua/support.js';
+
+const MIB = 1024 * 1024;
+
+/** Applies the lines as one transaction. */
+function apply(machine: KvStateMachine, level: number, ...lines: readonly string[]): unknown {
+  const list = lines.map((line) => line.split(' ')).map(([name = '', ...args]) => ({ name, args: args.map(bytes) }));
+  const batch = batchOf({ operations: [], calls: { list, keyBytes: 8, valueBytes: 2 * MIB, level } });
+  const [result] = applyAll(machine, withTime(batch, 1_800_000_000_000));
+  return result !== undefined && 'operations' in result ? plain(result.replies ?? null) : null;
+}
+
+t.test('edits by pages give the replies, values and history of edits by whole copies', async (t) => {
+  const random = createPrng(1);
+  const [key, offset] = [() => `k${random.between(0, 1)}`, () => random.between(0, 9000)];
+  const text = (): string => ''.padEnd(random.between(0, 1500), random.uint32().toString(36));
+  const lines = [
+    () => `setrange ${key()} ${offset()} ${text()}`,
+    () => `append ${key()} ${text()}`,
+    () => `setbit ${key()} ${8 * offset()} ${random.between(0, 1)}`,
+    () => `bitfield ${key()} incrby i61 ${8 * offset() + 3} -77 get u9 ${8 * offset()}`,
+    () => `getrange ${key()} ${offset()} ${offset()}`,
+    () => `getbit ${key()} ${8 * offset()}`,
+    () => `${['get', 'strlen', 'bitcount', 'persist', 'pttl', 'del', 'incr'][random.between(0, 6)]} ${key()}`,
+    () => `expire ${key()} 100`,
+    () => `copy ${key()} ${key()} replace`,
+  ];
+  const machines = [PAGED_STRINGS_LEVEL, PAGED_STRINGS_LEVEL - 1].map((level) => {
+    const machine = fresh();
+    return { level, machine, history: machine.keepHistory() };
+  });
+  const differing: string[][] = [];
+  for (let step = 0; step < 400; step++) {
+    const calls = Array.from(
+      { length: random.between(1, 4) },
+      () => lines[random.between(0, lines.length - 1)]?.() ?? '',
+    );
+    const [paged, whole] = machines.map(({ level, machine }) =>
+      inspect(apply(machine, level, ...calls), { maxStringLength: null }),
+    );
+    if (paged !== whole) differing.push(calls);
+  }
+  t.strictSame(differing, []);
+  const [paged, whole] = machines.map(({ history }) =>
+    Array.from({ length: history.last }, (_, at) => history.at((at + 1) as typeof history.last))
+      .flat()
+      .map(
+        ({ item }) =>
+          item && `${item.expiresAtMs} ${Buffer.from(item.source).toString('base64', item.start, item.end)}`,
+      ),
+  );
+  t.ok((paged?.length ?? 0) > 200);
+  t.ok(String(paged) === String(whole), 'each revision keeps its value');
+});
+
+t.test('small edits and reads of a large string copy no more than their pages', async (t) => {
+  const machine = fresh();
+  machine.keepHistory();
+  apply(machine, PAGED_STRINGS_LEVEL, `setrange k ${MIB} x`);
+  const { flushBytes } = machine;
+  const lines = 'setbit k 1 1;getbit k 1;append k y;strlen k;getrange k -2 -1;bitfield k set u8 8 1;expire k 9;ttl k';
+  const replies = lines.split(';').map((line) => apply(machine, PAGED_STRINGS_LEVEL, line));
+  t.equal(String(replies), `0,1,${MIB + 2},${MIB + 2},xy,0,1,9`);
+  t.equal(machine.reader.get('k')?.pages?.takeNewBytes(), 4096);
+  t.ok(machine.flushBytes < flushBytes + 100, 'the memtable counts the string once');
+});
