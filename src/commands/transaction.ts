@@ -558,7 +558,7 @@ export class StagedTransaction extends KeyWrites implements Transaction {
 
   setExpiry(key: KeyString, expiresAtMs: number | null): void {
     const item = this.#existing(key);
-    if (item.type === undefined && this.#isPaged(lengthOf(item)))
+    if (item.type === undefined && this.isPaged(lengthOf(item)))
       this.write(key, PagedString.of(item), lengthOf(item), expiresAtMs, item.isRaw && 'raw');
     else this.#putLike(item, key, valueOf(item), expiresAtMs);
   }
@@ -596,14 +596,15 @@ export class StagedTransaction extends KeyWrites implements Transaction {
     else this.write(key, value, value.length, expiresAtMs, model.type);
   }
 
-  #isPaged(length: number): boolean {
+  /** True if a string of this length is edited and given an expiry by pages, and so without `put`. */
+  protected isPaged(length: number): boolean {
     return length > LARGE_VALUE_BYTES && this.level >= PAGED_STRINGS_LEVEL;
   }
 
   edit(key: KeyString, length: number, patches: Iterable<Patch>): void {
     const before = this.current(key);
     const end = Math.max(lengthOf(before), length);
-    const source = this.#isPaged(end)
+    const source = this.isPaged(end)
       ? this.#editedPages(key, before, end, patches)
       : this.#editedWhole(before, end, patches);
     this.write(key, source, end, before?.expiresAtMs ?? null, 'raw');

@@ -72,6 +72,11 @@ export class RecordingTransaction extends StagedTransaction {
     this.#recorder.sketch(key, this.get(key), sketch);
   }
 
+  /** The effects of strings are recorded in `put`, which pages would bypass. */
+  protected override isPaged(): boolean {
+    return false;
+  }
+
   /** A string takes the way through `put`. */
   override setExpiry(key: KeyString, expiresAtMs: number | null): void {
     const before = this.get(key);

@@ -48,3 +48,12 @@ for (const [, title, lines = ''] of TIMELINES) {
     });
   }
 }
+
+t.test('EXPIRE and PERSIST of a large string reach every member', async (t) => {
+  const group = new Group();
+  const value = 'x'.repeat(5000);
+  group.members[0]?.run(`set expiring ${value}`, `set lasting ${value} ex 50`);
+  group.members[0]?.run('expire expiring 100', 'persist lasting');
+  group.heal();
+  for (const member of group.members) t.equal(`${member.read('ttl expiring')} ${member.read('ttl lasting')}`, '100 -1');
+});
