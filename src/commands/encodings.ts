@@ -7,7 +7,7 @@ import { EXPIRY_FIELD } from '../kv/collections/field-expiry.js';
 import { decodeHeader } from '../kv/collections/header.js';
 import { List } from '../kv/collections/list.js';
 import { REDIS_7_4_LEVEL } from '../kv/feature-level.js';
-import { parseInt64 } from '../kv/integer.js';
+import { integerIn } from '../kv/paged-string.js';
 import type { Item, KeyString } from '../kv/types.js';
 import { listpackElementBytes, LISTPACK_FRAME_BYTES } from './algorithms/listpack.js';
 import type { Transaction } from './types.js';
@@ -39,10 +39,10 @@ export type LimitOf = (name: EncodingLimit) => number;
  * replicated state alone: by the default limits, and without `isRaw`.
  */
 export function encodingOf(tx: Transaction, name: KeyString, item: Item, limitOf?: LimitOf): string {
-  const { end, isRaw, source, start, type } = item;
+  const { end, isRaw, start, type } = item;
   if (type === undefined) {
     if (isRaw === true && limitOf !== undefined) return 'raw';
-    if (parseInt64(source, start, end) !== null) return 'int';
+    if (integerIn(item) !== null) return 'int';
     return end - start <= EMBEDDED_BYTES_MAX ? 'embstr' : 'raw';
   }
   const limits = limitOf ?? ((setting) => ENCODING_LIMITS[setting]);

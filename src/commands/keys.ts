@@ -4,7 +4,7 @@ import { isMoveKeyOf05 } from '../base/legacy-move-keys.js';
 import { LIMITS } from '../base/limits.js';
 import { createPrng } from '../base/prng.js';
 import { PRIVATE_RECORDS_LEVEL } from '../kv/feature-level.js';
-import { parseInt64 } from '../kv/integer.js';
+import { integerIn } from '../kv/paged-string.js';
 import type { Item, KeyString, Operation } from '../kv/types.js';
 import { integerOf, stringOf, wordOf } from './arguments.js';
 import { container, type SubcommandDefinition } from './container.js';
@@ -106,8 +106,8 @@ const randomkey: Run = (tx) => {
 const SHARED_INTEGERS = 10_000n;
 const UNCOUNTED = 2 ** 31 - 1;
 
-function referencesOf({ end, source, start, type }: Item): Reply {
-  const integer = type === undefined ? parseInt64(source, start, end) : null;
+function referencesOf(item: Item): Reply {
+  const integer = item.type === undefined ? integerIn(item) : null;
   return integer !== null && integer >= 0n && integer < SHARED_INTEGERS ? UNCOUNTED : 1;
 }
 

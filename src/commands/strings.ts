@@ -1,9 +1,9 @@
 /** The commands on strings, including counters. */
 import { latin1Slice, latin1ToBytes } from '../../native-like/bytes/index.js';
 import { LIMITS } from '../base/limits.js';
-import { integerBytes, isInt64, parseInt64 } from '../kv/integer.js';
+import { integerBytes, isInt64 } from '../kv/integer.js';
 import type { Item, KeyString, Operation } from '../kv/types.js';
-import { lengthOf, sliceOf } from '../kv/paged-string.js';
+import { integerIn, lengthOf, sliceOf } from '../kv/paged-string.js';
 import { joined, lengthsOf, matchesOf } from './algorithms/lcs.js';
 import { addLongDoubles, formatLongDouble, parseLongDouble, type ParsedLongDouble } from './algorithms/long-double.js';
 import { clampRange, integerOf, isReversed, LLONG_MIN, stringOf, valueOf, wordOf } from './arguments.js';
@@ -397,7 +397,7 @@ function counter(deltaOf: DeltaOf): Run {
     if (typeof delta !== 'bigint') return delta;
     const name = stringOf(args[0]);
     const before = tx.string(name);
-    const value = before === null ? 0n : parseInt64(before.source, before.start, before.end);
+    const value = before === null ? 0n : integerIn(before);
     if (value === null) return NOT_AN_INTEGER;
     const sum = value + delta;
     if (!isInt64(sum)) return OVERFLOW;

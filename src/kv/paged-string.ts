@@ -6,6 +6,7 @@
  * The form is local to a replica's memory: a checkpoint has the joined bytes. No logged charge or reply may depend on it.
  */
 import type { Revision } from '../base/brand.js';
+import { parseInt64 } from './integer.js';
 import type { Item } from './types.js';
 
 export const PAGE_BYTES = 1024;
@@ -59,7 +60,8 @@ export class PagedString {
 
   /** The memory that the string's versions have taken since the last call, at first with the former bytes. */
   takeNewBytes(): number {
-    const { bytes } = this.#tally;
+    // One version holds at most a base and a page for each of its bytes, however long nobody has asked.
+    const bytes = Math.min(this.#tally.bytes, 2 * this.length);
     this.#tally.bytes = 0;
     return bytes;
   }
@@ -111,6 +113,8 @@ export class PagedString {
         page.set(bytes.subarray(done, (done += PAGE_BYTES - offset)), offset);
       }
     }
+    // Zeros take no memory until a checkpoint joins them.
+    this.#tally.bytes += Math.max(0, length - this.length);
     return new PagedString(Math.max(length, this.length), this.#base, groups, this.#tally);
   }
 }
@@ -148,6 +152,11 @@ export function pagedItem(
 /** The length of a string; 0 for an absent one. Like the following functions, it joins no pages. */
 export function lengthOf(item: Item | null): number {
   return item === null ? 0 : item.end - item.start;
+}
+
+/** The 64-bit integer that a string spells, or null. */
+export function integerIn(item: Item): bigint | null {
+  return item.pages === undefined ? parseInt64(item.source, item.start, item.end) : null;
 }
 
 /** A byte of a string; undefined beyond its end. */

@@ -58,6 +58,18 @@ const NO_BYTES = new Uint8Array(0);
 
 /** Detaches an item from a borrowed record. A collection keeps its header, which has its length and its expiries. */
 function withoutValue(item: Item): Item {
+  if (item.pages !== undefined) {
+    const { createRevision, end, expiresAtMs, modRevision, version } = item;
+    return {
+      source: NO_BYTES,
+      start: 0,
+      end,
+      createRevision,
+      modRevision,
+      version,
+      ...(expiresAtMs !== undefined && { expiresAtMs }),
+    };
+  }
   const { end, siblings, source, start, type } = item;
   if (type !== undefined)
     return { ...item, source: new Uint8Array(source.subarray(start, end)), start: 0, end: end - start };

@@ -65,9 +65,16 @@ t.test('small edits and reads of a large string copy no more than their pages', 
   machine.keepHistory();
   apply(machine, PAGED_STRINGS_LEVEL, `setrange k ${MIB} x`);
   const { flushBytes } = machine;
+  t.equal(
+    machine.reader.get('k')?.pages?.takeNewBytes(),
+    MIB + 1 + 1024,
+    'zeros count, since a checkpoint writes them',
+  );
   const lines = 'setbit k 1 1;getbit k 1;append k y;strlen k;getrange k -2 -1;bitfield k set u8 8 1;expire k 9;ttl k';
   const replies = lines.split(';').map((line) => apply(machine, PAGED_STRINGS_LEVEL, line));
   t.equal(String(replies), `0,1,${MIB + 2},${MIB + 2},xy,0,1,9`);
-  t.equal(machine.reader.get('k')?.pages?.takeNewBytes(), 4096);
+  apply(machine, PAGED_STRINGS_LEVEL, 'object encoding k', 'object refcount k', 'incr k');
+  machine.reader.scan({ start: '', end: null, limit: 9, maxBytes: 9 * MIB, keysOnly: true });
+  t.equal(machine.reader.get('k')?.pages?.takeNewBytes(), 3 * 1024 + 1);
   t.ok(machine.flushBytes < flushBytes + 100, 'the memtable counts the string once');
 });

@@ -34,11 +34,11 @@ t.test('every version of a paged string keeps its bytes, whichever are edited or
   t.strictSame(wrong, []);
 });
 
-t.test('an edit copies each page that it touches once, and the tally has all copies', async (t) => {
+t.test('an edit copies each page that it touches once, and the tally has all copies and the growth', async (t) => {
   let pages = 0;
   const patches: Patch[] = [[0, 1], [1, 1], [PAGE_BYTES - 1, Uint8Array.of(1, 1)]]; // prettier-ignore
   const string = PagedString.of(null).patched(LENGTH_MAX, patches, () => void pages++);
-  t.strictSame([pages, string.takeNewBytes(), string.takeNewBytes()], [2, 2 * PAGE_BYTES, 0]);
+  t.strictSame([pages, string.takeNewBytes(), string.takeNewBytes()], [2, LENGTH_MAX + 2 * PAGE_BYTES, 0]);
   string.join();
   string.join();
   t.equal(string.takeNewBytes(), LENGTH_MAX);
