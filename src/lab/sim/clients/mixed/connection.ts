@@ -18,6 +18,8 @@ const PAUSE_MS = 20;
 const PAUSE_MS_MAX = 200;
 /** The first attempt times out early, as in the real client when another replica is available. */
 const FIRST_ATTEMPT_MS = 300;
+/** The refusal of an option that merges only at a later level than its command. */
+const AWAITS_LEVEL = /merges from feature level/;
 const CALL_MS = 2000;
 /** The chance of staying with the replica that responded last. */
 const LOYALTY = 0.3;
@@ -238,6 +240,12 @@ export class Connection {
 
   #onFailed(past: Past, keys: readonly string[], error: KvorumError, calledMs: number): void {
     if (error.code === 'unsupported_by_engine' && this.#cluster.mayAwaitMergeAt(calledMs)) return;
+    if (
+      error.code === 'unsupported_by_engine' &&
+      AWAITS_LEVEL.test(error.message) &&
+      this.#cluster.mayBeOldAt(calledMs)
+    )
+      return;
     if (error.code === 'crosses_partitions' && new Set(keys.map(tagOf)).size > 1) return;
     // A re-created keyspace does not know the client's sequence numbers.
     if (error.code !== 'session_evicted') this.checkRefusal(error);
