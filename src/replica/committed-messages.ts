@@ -44,11 +44,19 @@ export interface EventOutlet {
   /** Encodes the events of the configured classes, in pieces that begin at `ordinal`. Returns the next ordinal. */
   encode(group: GroupId, events: Iterable<KeyNotice>, ordinal: number, onPiece: (piece: EventPiece) => void): number;
   /** Publishes what a leaderless member has applied: here, and if it `isSender`, at the replicas without the group. */
-  onLeaderless(group: GroupId, events: Iterable<KeyNotice>, place: EventPlace | null, isSender: boolean): void;
+  onLeaderless(group: GroupId, events: Iterable<KeyNotice>, place: EventPlace, isSender: boolean): void;
+  /** Publishes the events that stand for a full sync, at this replica only. */
+  onSynced(group: GroupId, events: readonly SyncedEvent[]): void;
   /** Publishes `keymiss` for the keys that a read has not found. `keys` is called only if anybody can hear that. */
   onMissed(group: GroupId, keys: () => readonly KeyString[]): void;
   /** Reports that a leaderless member has changed without events. */
   onGap(group: GroupId): void;
+}
+
+export interface SyncedEvent {
+  readonly event: KeyNotice;
+  /** The places of the events of the writes behind it; none if those are unknown. */
+  readonly places: readonly EventPlace[];
 }
 
 export type EventPiece = Required<Pick<CommittedMessages, 'messages' | 'ordinal'>>;

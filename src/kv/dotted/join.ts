@@ -1,6 +1,7 @@
 import type { OriginId } from '../../base/brand.js';
 import { covers, type Vector } from '../../base/dot.js';
 import type { KeyString } from '../types.js';
+import type { JoinedWrites } from './changed-keys.js';
 import { collect } from './collector.js';
 import type { ConflictLog } from './conflict-log.js';
 import { compareVersions, isSameWrite, itemOf, versionsOf, type DottedItem, type Version } from './item.js';
@@ -26,7 +27,7 @@ export interface JoinTarget {
   readonly conflictLog: ConflictLog;
   readonly vector: Vector;
   /** Reports a merged key that may change. */
-  onKey(key: KeyString): void;
+  onKey(key: KeyString, writes: JoinedWrites): void;
   onItem(key: KeyString, before: DottedItem | null, after: DottedItem | null): void;
   /** Registers the origins of a received item, before it is stored. */
   adopt(item: DottedItem): void;
@@ -54,7 +55,7 @@ export class Join {
     let keys: MergedJoin | null = null;
     for (const piece of pieces) {
       if (isMergedPiece(piece)) {
-        keys ??= new MergedJoin(merged, { mine, theirs }, whole, (key) => this.#target.onKey(key));
+        keys ??= new MergedJoin(merged, { mine, theirs }, whole, (key, writes) => this.#target.onKey(key, writes));
         yield* keys.add(piece);
       } else {
         // The indexes of overlaps and stragglers look up the merged key of each changed item.

@@ -394,6 +394,7 @@ export class DottedKv implements DottedStateMachine {
   promote(branch: DottedKv, meta: Uint8Array, later: readonly AppliedBatch[]): void {
     const { nowMs } = this.#state;
     const { onProgress, onUnarranged } = this.merged;
+    const applied = new Map(this.#vector);
     this.#load(decodeDottedMeta(meta));
     this.#inherit(branch);
     this.#state.nowMs = nowMs;
@@ -401,7 +402,7 @@ export class DottedKv implements DottedStateMachine {
     this.merged.onUnarranged = onUnarranged;
     for (const batch of later) if (!covers(this.#vector, batch)) this.apply(batch, null);
     this.observe(this.#observer);
-    if (this.#observer !== null) branch.#joined.report(this.#observer);
+    if (this.#observer !== null) branch.#joined.report(this.#observer, applied);
   }
 
   join(pieces: Iterable<Uint8Array>, end: SyncEnd): Generator<void> {
@@ -412,10 +413,15 @@ export class DottedKv implements DottedStateMachine {
       conflictLog: this.#conflicts,
       vector: this.#vector,
       adopt: (item) => this.#adopt(item),
-      onKey: (key) => this.#joined.add(key, null),
+      onKey: (key, writes) => this.#joined.add(key, null, writes),
       onItem: (key, before, after) => {
-        if (this.#joined.isListed && valueStamps(before) !== valueStamps(after))
-          this.#joined.add(key, presenceOf(before, this.#state.nowMs));
+        if (!this.#joined.isListed || valueStamps(before) === valueStamps(after)) return;
+        // A whole sync may also remove a sibling whose tombstone is gone.
+        const mayLackWrite = end.whole === true && before !== null && this.#options.conflicts !== 'lww';
+        const writes = (after === null || mayLackWrite ? [] : versionsOf(after))
+          .filter(({ write }) => !covers(this.#vector, write))
+          .map(({ counter, write: { origin, seq } }) => ({ origin, seq, counter }));
+        this.#joined.add(key, presenceOf(before, this.#state.nowMs), writes);
       },
       learn: (rows) => this.#learn(rows),
       advance: () => this.#advance(end),

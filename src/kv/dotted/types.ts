@@ -141,6 +141,8 @@ export interface ItemWrite extends Timestamp {
 export interface ChangeObserver {
   /** Called after each command of a merge batch, and without events after a full sync. */
   onCommand(keys: Iterable<KeyString>, events: readonly KeyNotice[] | null, stamp?: Timestamp): void;
+  /** Precedes the report of a key that a full sync has changed, with the writes behind the change if they are known. */
+  onJoined?(key: KeyString, writes: readonly Timestamp[]): void;
   /** Called before a plain item is written or collected. A merging keyspace has such items from before its switch. */
   onItem(key: KeyString, before: Presence, stamp?: Timestamp): void;
   /** Called after `onItem`, except in a full sync. `write` is null if the item, with that deadline, is removed without one. */

@@ -1,4 +1,4 @@
-import { covers } from '../../base/dot.js';
+import { covers, type Vector } from '../../base/dot.js';
 import { GENERATIONS_LEVEL } from '../feature-level.js';
 import type { KeyString } from '../types.js';
 import type { MergedCollection } from './collection.js';
@@ -6,16 +6,19 @@ import { keyOfCuts, type LoggedCuts } from './cut-log.js';
 import type { KeyDraft } from './draft.js';
 import { blankGeneration, type ElementType, type Generation } from './generation.js';
 import { compareIds, GENERATION_0, type GenerationId } from './generation-id.js';
-import { generation0Of, NO_KEY, valueBytesOf, type MergedKey } from './key.js';
+import { generation0Of, isEmptyKey, NO_KEY, valueBytesOf, type MergedKey } from './key.js';
 import { levelOfPiece, PieceChecker, readPiece } from './pieces.js';
 import { recordsOf } from './pinned-keys.js';
 import { EMPTY_REGISTER, joinRegisters, type Register } from './register.js';
-import type { Sides } from './stamp.js';
+import type { Sides, Stamp } from './stamp.js';
 import type { MergedState } from './state.js';
 import { Unsent } from './unsent.js';
 
 /** The elements that one step reads or adds to a collection. A member of a sorted set may cost several block reads. */
 const STEP_ELEMENTS = 256;
+
+/** Takes a key that may change, and its last writes as far as they are new here. */
+type OnChanged = (key: KeyString, writes: readonly Stamp[]) => void;
 
 /**
  * Joins the pieces of a full sync into a merged state. The generators yield after each record, where the state may be
@@ -24,7 +27,7 @@ const STEP_ELEMENTS = 256;
 export class MergedJoin {
   readonly #state: MergedState;
   readonly #sides: Sides;
-  readonly #onChanged: (key: KeyString) => void;
+  readonly #onChanged: OnChanged;
   readonly #checker = new PieceChecker();
   readonly #unsentKeys: Unsent<MergedKey>;
   /** The members of each collection that the current generation had here. */
@@ -33,8 +36,8 @@ export class MergedJoin {
   #generation = GENERATION_0;
   #elements = 0;
 
-  /** With `isWhole`, the sender has no other keys. `onChanged` gets the keys that may change. */
-  constructor(state: MergedState, sides: Sides, isWhole: boolean, onChanged: (key: KeyString) => void) {
+  /** With `isWhole`, the sender has no other keys. */
+  constructor(state: MergedState, sides: Sides, isWhole: boolean, onChanged: OnChanged) {
     this.#state = state;
     this.#sides = sides;
     this.#onChanged = onChanged;
@@ -94,7 +97,8 @@ export class MergedJoin {
 
   *#joinKey(key: KeyString, theirs: MergedKey): Generator<void> {
     yield* this.#advanceTo(key);
-    if (theirs.writes.some(({ stamp }) => !covers(this.#sides.mine, stamp))) this.#onChanged(key);
+    const fresh = theirs.writes.map(({ stamp }) => stamp).filter((stamp) => !covers(this.#sides.mine, stamp));
+    if (fresh.length > 0) this.#onChanged(key, fresh);
     const state = this.#state;
     state.stragglers.beforeDrop(key, (dot) => covers(this.#sides.theirs, dot), state.draft(key).isNew);
     this.#beginKey(key, theirs);
@@ -104,8 +108,8 @@ export class MergedJoin {
   /** Ends the current key, and joins the keys before `sent` that the sender does not have. */
   *#advanceTo(sent: KeyString | null): Generator<void> {
     yield* this.#endKey();
-    for (const [key] of this.#unsentKeys.before(sent)) {
-      this.#onChanged(key);
+    for (const [key, mine] of this.#unsentKeys.before(sent)) {
+      if (mayLoseData(mine, this.#sides.theirs)) this.#onChanged(key, []);
       this.#beginKey(key, NO_KEY);
       yield* this.#endKey();
       yield;
@@ -196,4 +200,9 @@ export class MergedJoin {
     this.#elements = 0;
     this.#draft.flush();
   }
+}
+
+/** A sender that lacks the key can have removed data only from the generations whose creation it has seen. */
+function mayLoseData(key: MergedKey, theirs: Vector): boolean {
+  return !isEmptyKey(key) && (key.archive !== null || key.generations.some(({ id }) => covers(theirs, id)));
 }

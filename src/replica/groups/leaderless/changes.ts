@@ -77,6 +77,8 @@ export class LocalChanges implements ChangeFeed, ChangeObserver {
   #events: LeaderlessEvents | undefined;
   /** The plain items that a full sync has changed, until its `onCommand`. */
   readonly #synced = new Map<KeyString, Presence>();
+  /** The writes behind the changes of that sync. */
+  readonly #joined = new Map<KeyString, readonly Timestamp[]>();
 
   constructor(options: LocalChangesOptions) {
     const { beginsEmpty, identity } = options;
@@ -144,6 +146,10 @@ export class LocalChanges implements ChangeFeed, ChangeObserver {
     if (merges) this.#setRecording(true);
   }
 
+  onJoined(key: KeyString, writes: readonly Timestamp[]): void {
+    if (this.#events !== undefined) this.#joined.set(key, [...(this.#joined.get(key) ?? []), ...writes]);
+  }
+
   onItem(key: KeyString, before: Presence, stamp?: Timestamp): void {
     this.keys.onKey(key, stamp);
     if (this.#events !== undefined && stamp === undefined) this.#synced.set(key, before);
@@ -174,12 +180,13 @@ export class LocalChanges implements ChangeFeed, ChangeObserver {
           ? []
           : [noticeOf({ key, item, ...(before === 'expired' && EXPIRED) })];
       });
-      this.#events.onSynced(events);
+      this.#events.onSynced(events, this.#joined);
     } catch (error) {
       asReadError(error);
       this.#events.onGap();
     }
     this.#synced.clear();
+    this.#joined.clear();
   }
 
   onGap(): void {

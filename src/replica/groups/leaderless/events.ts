@@ -4,7 +4,7 @@ import { EVENT } from '../../../commands/values.js';
 import type { ItemWrite, Presence } from '../../../kv/dotted/types.js';
 import { EXPIRED_EVENT } from '../../../kv/history.js';
 import type { KeyEvent, KeyNotice, KeyString } from '../../../kv/types.js';
-import { eventStreamOf, type EventOutlet } from '../../committed-messages.js';
+import { eventStreamOf, type EventOutlet, type EventPlace } from '../../committed-messages.js';
 
 /** A time in milliseconds since 1970 that is later than every start. */
 const END_OF_TIME_MS = 2 ** 48;
@@ -38,10 +38,14 @@ export class LeaderlessEvents {
   }
 
   /** Publishes the events of one write. Every member applies an origin's writes in the order of their counters. */
-  onCommand(events: readonly KeyNotice[], { counter, origin }: Timestamp): void {
+  onCommand(events: readonly KeyNotice[], write: Timestamp): void {
     const { group, outlet } = this.#options;
-    const place = { group: eventStreamOf(group, origin), term: 0, index: counter, timeMs: 0, ageMs: 0, isTimely: true };
-    outlet.onLeaderless(group, events, place, origin === this.#options.origin());
+    outlet.onLeaderless(group, events, this.#placeOf(write), write.origin === this.#options.origin());
+  }
+
+  #placeOf({ counter, origin }: Timestamp): EventPlace {
+    const group = eventStreamOf(this.#options.group, origin);
+    return { group, term: 0, index: counter, timeMs: 0, ageMs: 0, isTimely: true };
   }
 
   /** See ChangeObserver.onWrite. */
@@ -73,8 +77,12 @@ export class LeaderlessEvents {
   }
 
   /** Publishes the events that stand for a full sync, at this replica only. */
-  onSynced(events: readonly KeyNotice[]): void {
-    this.#options.outlet.onLeaderless(this.#options.group, events, null, false);
+  onSynced(events: readonly KeyNotice[], writes: ReadonlyMap<KeyString, readonly Timestamp[]>): void {
+    const placesOf = (key: KeyString): EventPlace[] => writes.get(key)?.map((write) => this.#placeOf(write)) ?? [];
+    this.#options.outlet.onSynced(
+      this.#options.group,
+      events.map((event) => ({ event, places: placesOf(event[1]) })),
+    );
   }
 
   onGap(): void {

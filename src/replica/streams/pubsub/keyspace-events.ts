@@ -4,9 +4,16 @@ import type { Clock } from '../../../base/clock.js';
 import { writeMessage } from '../../../kv/batch-notes.js';
 import { ByteWriter } from '../../../kv/byte-writer.js';
 import type { KeyEvent, KeyNotice, KeyString } from '../../../kv/types.js';
-import { parseEventStream, type EventOutlet, type EventPiece, type EventPlace } from '../../committed-messages.js';
+import {
+  parseEventStream,
+  type EventOutlet,
+  type EventPiece,
+  type EventPlace,
+  type SyncedEvent,
+} from '../../committed-messages.js';
 import { BACKLOG_MS, type MessageBacklog } from './backlog.js';
 import type { PublishedBody } from './codec.js';
+import type { DeliveredPositions } from './delivered.js';
 import { keyeventPrefix, keyspacePrefix } from '../../../base/event-channels.js';
 import type { Subscriptions } from './subscriptions.js';
 
@@ -31,6 +38,7 @@ export interface EventSettings {
 interface Broker {
   readonly subscriptions: Pick<Subscriptions<unknown>, 'eventNames' | 'incomplete'>;
   readonly backlog: Pick<MessageBacklog, 'announce' | 'deliver'>;
+  readonly delivered: Pick<DeliveredPositions, 'add' | 'has'>;
   readonly peers: { readonly withoutEvents: ReadonlySet<unknown> } | null;
   deliver(message: PublishedBody): void;
   publish(message: PublishedBody): number;
@@ -111,18 +119,28 @@ export class KeyspaceEvents implements EventOutlet {
     return next;
   }
 
-  onLeaderless(group: GroupId, events: Iterable<KeyNotice>, place: EventPlace | null, isSender: boolean): void {
+  onLeaderless(group: GroupId, events: Iterable<KeyNotice>, place: EventPlace, isSender: boolean): void {
     const pubsub = this.#pubsub;
     // A member that does not serve is catching up, with writes that the subscribers have heard of from peers.
-    const holds = this.#holds(group);
-    if (place === null) {
-      if (holds) for (const each of this.#messagesOf(this.#databaseOf(group), events)) pubsub.deliver(each);
-    } else if (holds || isSender) {
-      this.encode(group, events, 0, (piece) => {
-        if (isSender) pubsub.backlog.announce({ ...place, ...piece });
-        else pubsub.backlog.deliver({ ...place, ...piece }, null);
-      });
-    }
+    if (!isSender && !this.#holds(group)) return;
+    this.encode(group, events, 0, (piece) => {
+      if (isSender) pubsub.backlog.announce({ ...place, ...piece });
+      else pubsub.backlog.deliver({ ...place, ...piece }, null);
+    });
+  }
+
+  /** Before and after it holds the group, this replica gets the events of the same writes from their origins. */
+  onSynced(group: GroupId, synced: readonly SyncedEvent[]): void {
+    if (!this.#holds(group)) return;
+    const pubsub = this.#pubsub;
+    const isHeard = (place: EventPlace): boolean => pubsub.delivered.has({ ...place, ordinal: 0 });
+    const events = synced
+      .filter(({ places }) => places.length === 0 || !places.every(isHeard))
+      .map(({ event }) => event);
+    const nowMs = this.#clock.monotonicMs();
+    for (const place of synced.flatMap(({ places }) => places))
+      pubsub.delivered.add({ ...place, ordinal: Number.MAX_SAFE_INTEGER }, nowMs);
+    for (const each of this.#messagesOf(this.#databaseOf(group), events)) pubsub.deliver(each);
   }
 
   onMissed(group: GroupId, keys: () => readonly KeyString[]): void {

@@ -60,8 +60,8 @@ export class PubSub {
   onProgress: (() => void) | null = null;
   readonly backlog: MessageBacklog;
   readonly events: KeyspaceEvents;
+  readonly delivered = new DeliveredPositions();
   readonly #clock: Clock;
-  readonly #delivered = new DeliveredPositions();
   #unreportedSteps = 0;
 
   constructor(limits = SUBSCRIPTION_LIMITS, clock = systemClock) {
@@ -137,7 +137,7 @@ export class PubSub {
   /** A client that has subscribed after the commit may have had the message at another replica. */
   #deliverOnce(message: PublishedBody, position: MessagePosition, here: Recipients<Subscriber>['here']): void {
     const nowMs = this.#clock.monotonicMs();
-    if (this.#delivered.add(position, nowMs)) this.#deliver(message, here, nowMs - position.ageMs);
+    if (this.delivered.add(position, nowMs)) this.#deliver(message, here, nowMs - position.ageMs);
   }
 
   /** Delivers to the subscriptions that had begun by the monotonic time `publishedMs`. */
