@@ -115,7 +115,7 @@ function calmRows({ calm }: Statistics): (readonly [string, number])[] {
   ];
 }
 
-function mixedRows({ members, mixed }: Statistics): (readonly [string, number])[] {
+function mixedRows({ members, mixed, revert }: Statistics): (readonly [string, number])[] {
   return [
     ['keyspaces dropped', mixed.drops],
     ['partitions moved', mixed.moves],
@@ -143,6 +143,11 @@ function mixedRows({ members, mixed }: Statistics): (readonly [string, number])[
     ['collections compared with their model', mixed.collectionsCompared],
     ['function libraries loaded', mixed.librariesLoaded],
     ['functions called', mixed.functionsCalled],
+    ['undos', revert.undos],
+    ['keys undone', revert.keysUndone],
+    ['rewinds', revert.rewinds],
+    ['keys rewound', revert.keysRewound],
+    ['undos and rewinds that ended amid faults', revert.amidFaults],
     ['disasters: forced promotions', mixed.forcedPromotions],
     ['disasters: partitions recovered', mixed.partitionsRecovered],
     ['disasters: majorities recovered', mixed.majoritiesRecovered],
