@@ -2,6 +2,7 @@ import { edit, type Mutant } from '../mutant.js';
 
 const JOIN = 'replica/groups/leaderless/full-sync-join';
 const JOIN_TEST = { rule: 'G5', test: 'test/unit/replica/groups/leaderless/full-sync-join.test.ts' } as const;
+const EVENTS_TEST = { rule: 'none', test: 'test/unit/replica/groups/leaderless/synced-events.test.ts' } as const;
 const BRANCH_TEST = { rule: 'S7', test: 'test/unit/storage/runs/branch.test.ts' } as const;
 
 /** Mistakes in the join of a full sync on a branch (src/engines/leaderless/DESIGN.md). */
@@ -55,5 +56,23 @@ export const FULL_SYNC_MUTANTS: readonly Mutant[] = [
     name: 'branch-commits-manifest',
     title: 'the flush of a branch replaces the manifest',
     edits: [edit('storage/runs/version-set', 'if (this.#trunk === null)', 'if (true)')],
+  },
+  {
+    ...EVENTS_TEST,
+    name: 'sync-repeats-applied-event',
+    title: 'a full sync reports a write that the member has applied during the join',
+    edits: [edit('kv/dotted/changed-keys', '!covers(applied, write)', 'true')],
+  },
+  {
+    ...EVENTS_TEST,
+    name: 'sync-repeats-heard-event',
+    title: 'a full sync reports a write whose event has come from its origin',
+    edits: [edit('replica/streams/pubsub/keyspace-events', '!places.every(isHeard)', 'true')],
+  },
+  {
+    ...EVENTS_TEST,
+    name: 'sync-reports-own-keys',
+    title: 'a whole sync reports the keys that its sender has never had',
+    edits: [edit('kv/merged/join', 'mayLoseData(mine, this.#sides.theirs)', 'true')],
   },
 ];

@@ -154,7 +154,7 @@ export const INVALIDATION_MUTANTS: readonly Mutant[] = [
     ...unit('leaderless'),
     name: 'synced-key-unreported',
     title: 'the merged keys of a full sync are not reported',
-    edits: [edit('kv/dotted/changed-keys', 'observer.onCommand(this.#keys, null);', '')],
+    edits: [edit('kv/dotted/changed-keys', 'observer.onCommand(merged, null);', '')],
   },
   {
     ...unit('leaderless'),
