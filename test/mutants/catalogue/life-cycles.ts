@@ -62,4 +62,18 @@ export const LIFE_CYCLE_MUTANTS: readonly Mutant[] = [
     test,
     edits: [edit('host/warnings', '...undeclaredWarnings(replica),', '')],
   },
+  {
+    name: 'survivor-stays-a-source',
+    title: 'kvorum recover leaves the only copy of a partition as the source of its move',
+    rule: 'none',
+    test: 'test/unit/replica/control/offline/placed-survivor.test.ts',
+    edits: [edit('replica/control/offline/recover', 'next !== record', 'false')],
+  },
+  {
+    name: 'recover-guesses-engine',
+    title: 'kvorum recover takes a semisync partition without entries for one of Raft',
+    rule: 'none',
+    test: 'test/unit/replica/control/offline/placed-survivor.test.ts',
+    edits: [edit('replica/control/offline/recover', ' && !isSemisync', '')],
+  },
 ];

@@ -40,7 +40,17 @@ import { recoverLog } from '../../groups/ordered/recover.js';
 import { identityFrom, identityPut, recoveryPut } from '../founding/cluster-identity.js';
 import { reconcile } from '../../groups/raft/recover.js';
 import { floorOfAll, highestFloor } from '../metadata/floors.js';
-import { drainedList, groupsOfRecord, readRecords, recordOf, startOf, SYSTEM_GROUP } from '../metadata/records.js';
+import {
+  drainedList,
+  groupsOfRecord,
+  isGroupOf,
+  readRecords,
+  recordOf,
+  replacement,
+  startOf,
+  SYSTEM_GROUP,
+} from '../metadata/records.js';
+import { takenBack } from '../placement/moves.js';
 import { foldLog } from '../splits/former-parents.js';
 import { cancellation, closing } from '../splits/split.js';
 import type { StoppedDirectory, StoppedGroup } from './directory.js';
@@ -104,8 +114,10 @@ export function planRecovery(stopped: StoppedDirectory): readonly GroupPlan[] {
   }
   const records = recordsIn(stopped);
   const planOf = (group: StoppedGroup): GroupPlan => {
-    if (group.engine === 'raft') return planRaft(stopped, group);
     const record = records.find(({ config }) => config.name === group.keyspace);
+    // Until its first entry, the log of a placed semisync partition looks like one of Raft.
+    const isSemisync = record?.config.engine === 'semisync' && isGroupOf(record, group.group);
+    if (group.engine === 'raft' && !isSemisync) return planRaft(stopped, group);
     // A group that was created or declared later began with the members of that time.
     const founders = isOfRecord(group.group)
       ? record && startOf(record, parseGroupId(group.group).partition, stopped.self, false).membership
@@ -162,7 +174,7 @@ export function missingPartitions(stopped: StoppedDirectory, plans: readonly Gro
   );
   return records.flatMap((record) =>
     groupsOfRecord(record).flatMap((_, partition) => {
-      const holders = record.assignment?.[partition];
+      const holders = takenBack(record, stopped.self).assignment?.[partition];
       const isUnfetched = unfetched.some((each) => each.record === record && each.partition === partition);
       if (holders?.includes(stopped.self) !== false && !isUnfetched) return [];
       return { keyspace: record.config.name, partition, holders: holders ?? voters };
@@ -245,6 +257,10 @@ function newIdentity(
   // The parents have all of the survivor's keys, whereas the children may be incomplete, or have the former voters.
   for (const record of readRecords(metadata).filter(({ splitting }) => splitting !== undefined))
     builder.addCommand({ operations: cancellation(record, 'kvorum recover has interrupted it') });
+  for (const record of readRecords(metadata)) {
+    const next = takenBack(record, stopped.self);
+    if (next !== record) builder.addCommand({ operations: replacement(record, next) });
+  }
   return { ...position, kind: 'commands', payload: builder.take() };
 }
 

@@ -71,6 +71,27 @@ export function abandoned(record: KeyspaceRecord, number: number): KeyspaceRecor
 }
 
 /**
+ * Gives a replica back the partitions that it has handed over and not yet left, in place of their destinations. After
+ * `kvorum recover` it has their only copy, and could never leave their groups. Returns `record` itself if there is none.
+ */
+export function takenBack<Stored extends KeyspaceRecord>(record: Stored, source: ReplicaId): Stored {
+  const own = (record.moves ?? []).filter((move) => move.arrived && move.from === source);
+  if (own.length === 0) return record;
+  const back = (holders: readonly ReplicaId[], partition: number): readonly ReplicaId[] => {
+    const move = own.find((each) => each.partition === partition);
+    return move === undefined || holders.includes(source)
+      ? holders
+      : [source, ...holders.filter((id) => id !== move.to)];
+  };
+  return {
+    ...record,
+    assignment: record.assignment?.map(back),
+    target: record.target?.map(back),
+    moves: record.moves?.filter((move) => !own.includes(move)),
+  };
+}
+
+/**
  * Records that the dead sources of leaderless moves are stranded. A move that has arrived ends; another goes on as one
  * that adds a copy, so that quorums need not wait for its destination.
  */

@@ -1,0 +1,71 @@
+/** `kvorum recover` on a survivor whose placed partition is between two steps. */
+import t from 'tap';
+import { assertDefined } from '../../../../../src/base/assert.js';
+import { StoppedDirectory } from '../../../../../src/replica/control/offline/directory.js';
+import { missingPartitions, planRecovery, recoverAlone } from '../../../../../src/replica/control/offline/recover.js';
+import { SemisyncMember } from '../../../../../src/replica/groups/semisync/member.js';
+import { testDirectory } from '../../../../fixtures/test-directory.js';
+import { VirtualCluster } from '../../../../fixtures/virtual-cluster.js';
+import { controlOf, put } from '../members/support.js';
+
+for (const engine of ['raft', 'semisync', 'lww']) {
+  t.test(`${engine}: the source of a move that has arrived keeps the partition`, async (t) => {
+    const topology = { replicas: 4, keyspaces: { default: {}, placed: { engine, replicationFactor: 3 } } };
+    const cluster = await VirtualCluster.start(t, { dir: testDirectory(t), topology });
+    const recordAt = (id: string) => controlOf(cluster, id).records.find(({ config }) => config.name === 'placed');
+    await cluster.until('the placement', () => recordAt('n1') !== undefined);
+    await cluster.ready();
+    const source = assertDefined(recordAt('n1')?.assignment?.[0]?.[0], 'the partition has a holder');
+    t.equal(await put(cluster, source, 'placed', 'old'), 'ok');
+    for (const { replica } of cluster.running) {
+      const { moves } = assertDefined(replica.system, 'there is a system group');
+      const check = moves.check.bind(moves);
+      moves.check = (records) => check(records.filter((record) => record.moves?.[0]?.arrived !== true));
+    }
+    await controlOf(cluster, source).system.placement.rebalance({ drain: [source], undrain: [], dryRun: false });
+    await cluster.until('the arrival', () => recordAt(source)?.moves?.[0]?.arrived === true);
+    await cluster.sleep(1000);
+    await cluster.stopAll();
+
+    const stopped = await StoppedDirectory.open(cluster.dirOf(source));
+    const plans = planRecovery(stopped);
+    const missing = missingPartitions(stopped, plans);
+    await recoverAlone(stopped, plans, 'ab'.repeat(16));
+    await stopped.close();
+    const { replica } = await cluster.start(source);
+    await cluster.sleep(5000);
+    t.equal(await put(cluster, source, 'placed', 'new'), 'ok');
+    t.ok([...replica.members.values()].some(({ reader }) => reader.has('old') && reader.has('new')));
+    t.strictSame(missing, []);
+  });
+}
+
+t.test('a semisync partition that has a promise and no entry stays semisync', async (t) => {
+  const prototype = SemisyncMember.prototype as unknown as { onEngineMessage: (message: { type: string }) => void };
+  const { onEngineMessage } = prototype;
+  prototype.onEngineMessage = function (message) {
+    if (message.type !== 'appendRequest') onEngineMessage.call(this, message);
+  };
+  t.teardown(() => void Object.assign(prototype, { onEngineMessage }));
+  const cluster = await VirtualCluster.start(t, { dir: testDirectory(t), mayFail: true, topology: { replicas: 4 } });
+  await cluster.ready();
+  const options = { engine: 'semisync', replicationFactor: 3 };
+  void controlOf(cluster, 'n1')
+    .system.create('placed', options)
+    .catch(() => undefined);
+  await cluster.sleep(2000);
+  const { id } = assertDefined(
+    cluster.running.find(({ replica }) => replica.semisyncMembers[0]?.logEnd.index === 0),
+    'a holder has no entry',
+  );
+  await cluster.stopAll();
+
+  const stopped = await StoppedDirectory.open(cluster.dirOf(id));
+  const plans = planRecovery(stopped);
+  await recoverAlone(stopped, plans, 'ab'.repeat(16));
+  await stopped.close();
+  t.equal(plans.find(({ keyspace }) => keyspace === 'placed')?.engine, 'semisync');
+  await cluster.start(id);
+  await cluster.sleep(3000);
+  t.strictSame(cluster.failures, []);
+});
