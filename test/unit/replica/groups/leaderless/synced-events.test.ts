@@ -1,7 +1,7 @@
 /** The keyspace events of a full sync repeat none that the replica's subscribers have heard. */
 import { Buffer } from 'node:buffer';
 import t from 'tap';
-import { term, type GroupId } from '../../../../../src/base/brand.js';
+import { revision, term, type GroupId } from '../../../../../src/base/brand.js';
 import type { AppliedBatch } from '../../../../../src/kv/dotted/types.js';
 import { eventStreamOf } from '../../../../../src/replica/committed-messages.js';
 import { LocalChanges } from '../../../../../src/replica/groups/leaderless/changes.js';
@@ -19,6 +19,7 @@ class Stage {
   readonly receiver = this.group.members[1];
   readonly heard: string[] = [];
   readonly #pubsub = new PubSub();
+  readonly feed: LocalChanges;
   holds = true;
 
   constructor() {
@@ -29,7 +30,7 @@ class Stage {
       onDelivery: ({ channel, payload }) => this.heard.push(`${Buffer.from(payload).toString()} ${channel.slice(15)}`),
     });
     const nowMs = (): number => this.group.nowMs;
-    new LocalChanges({
+    this.feed = new LocalChanges({
       identity: term(1),
       bytesMax: 0,
       beginsEmpty: true,
@@ -44,7 +45,8 @@ class Stage {
       nowMs,
       reader: () => receiver.reader,
       observe: (observer) => receiver.kv.observe(observer),
-    }).announce();
+    });
+    this.feed.announce();
   }
 
   /** Joins on a branch, as a member does. `meanwhile` runs before the promotion, and writes nothing that the sender lacks. */
@@ -83,8 +85,15 @@ for (const kind of ['merged', 'plain'] as const) {
   t.test(`${kind}: a write that also arrives in a batch during the join has one event`, async (t) => {
     const stage = new Stage();
     for (const key of ['once', 'twice', 'twice', 'synced']) set(stage, key);
-    stage.sync(false, () => stage.receiver.receive(({ seq }) => seq <= 2));
+    stage.sync(false, () => {
+      stage.receiver.receive(({ seq }) => seq <= 2);
+      stage.feed.announce();
+    });
     t.strictSame(stage.heard, ['set once', 'set twice', 'set synced', 'set twice']);
+    stage.feed.announce();
+    const { feed } = stage;
+    const revisions = Array.from({ length: feed.last }, (_, at) => feed.at(revision(at + 1)));
+    t.equal(revisions.flat().filter(({ key }) => key === 'once').length, 1, 'and one change for watchers');
   });
 
   t.test(`${kind}: so has a write that the origin announces before or after the replica holds the group`, async (t) => {
