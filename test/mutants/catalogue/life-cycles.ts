@@ -76,4 +76,11 @@ export const LIFE_CYCLE_MUTANTS: readonly Mutant[] = [
     test: 'test/unit/replica/control/offline/placed-survivor.test.ts',
     edits: [edit('replica/control/offline/recover', ' && !isSemisync', '')],
   },
+  {
+    name: 'moved-survivor-refused',
+    title: 'kvorum recover does not bring back the source of a move whose group has removed it',
+    rule: 'none',
+    test: 'test/unit/replica/control/offline/placed-survivor.test.ts',
+    edits: [edit('replica/control/offline/recover', 'group, isInTransit);', 'group, false);')],
+  },
 ];

@@ -115,9 +115,11 @@ export function planRecovery(stopped: StoppedDirectory): readonly GroupPlan[] {
   const records = recordsIn(stopped);
   const planOf = (group: StoppedGroup): GroupPlan => {
     const record = records.find(({ config }) => config.name === group.keyspace);
+    const own = record !== undefined && isGroupOf(record, group.group) ? record : undefined;
     // Until its first entry, the log of a placed semisync partition looks like one of Raft.
-    const isSemisync = record?.config.engine === 'semisync' && isGroupOf(record, group.group);
-    if (group.engine === 'raft' && !isSemisync) return planRaft(stopped, group);
+    const isSemisync = own?.config.engine === 'semisync';
+    const isInTransit = own?.assignment?.[parseGroupId(group.group).partition]?.includes(stopped.self) === false;
+    if (group.engine === 'raft' && !isSemisync) return planRaft(stopped, group, isInTransit);
     // A group that was created or declared later began with the members of that time.
     const founders = isOfRecord(group.group)
       ? record && startOf(record, parseGroupId(group.group).partition, stopped.self, false).membership
@@ -188,7 +190,8 @@ export function outdatedPartitions(stopped: StoppedDirectory): readonly GroupId[
   return absent.flatMap((each) => (isUnfetchedChild(each) && hasOlderCopy(stopped, each) ? each.group : []));
 }
 
-function planRaft(stopped: StoppedDirectory, group: StoppedGroup): GroupPlan {
+/** `isInTransit`: the replica is the source or destination of a move, so its log need not name it as a member. */
+function planRaft(stopped: StoppedDirectory, group: StoppedGroup, isInTransit: boolean): GroupPlan {
   const { identity, self } = stopped;
   const recovered = reconcile(group.group, group.log, group.mark);
   const pair = group.log?.memberships?.committed;
@@ -198,7 +201,7 @@ function planRaft(stopped: StoppedDirectory, group: StoppedGroup): GroupPlan {
   const lastTerm = raft.termOf(lastIndex) ?? term(0);
   const { membership } = raft.membership;
   const own = [...membership.voters, ...membership.outgoing, ...membership.learners];
-  if (!own.includes(self)) {
+  if (!own.includes(self) && !isInTransit) {
     const why = membership.removed.includes(self) ? 'was removed from it' : 'was never a member of it';
     throw new KvorumError('not_member', `Keyspace ${group.keyspace}: ${self} ${why}, so it cannot recover it`);
   }
@@ -214,7 +217,7 @@ function planRaft(stopped: StoppedDirectory, group: StoppedGroup): GroupPlan {
     others: [...own, ...membership.removed].filter((id) => id !== self),
     formedWith: group.mark === null && first.voters.length > 0 ? first : null,
     records: (folder, jump) => {
-      const steps = stepsTo(self, membership, folder);
+      const steps = stepsTo(self, membership, folder, isInTransit);
       const entries = steps.map((step, at): Entry => {
         const payload = membershipCodec.encode(step);
         return { index: indexAfter(lastIndex, at + 1), term: next, kind: 'membership', payload };
@@ -338,8 +341,8 @@ function formedWith(formation: BootstrapRecord | null, recorded: Membership | nu
 }
 
 /** The membership changes that make `self` the only voter, with the new identity of its data directory. */
-export function stepsTo(self: ReplicaId, from: Membership, folder: string): readonly Membership[] {
-  const steps = stepsToAlone(self, from, folder, false);
+export function stepsTo(self: ReplicaId, from: Membership, folder: string, returns = false): readonly Membership[] {
+  const steps = stepsToAlone(self, from, folder, returns);
   if (typeof steps === 'string') throw leaving(self, steps);
   const alone = steps.at(-1) ?? from;
   return [...steps, { ...alone, members: alone.members.map((info) => ({ ...info, folder })) }];

@@ -8,36 +8,53 @@ import { testDirectory } from '../../../../fixtures/test-directory.js';
 import { VirtualCluster } from '../../../../fixtures/virtual-cluster.js';
 import { controlOf, put } from '../members/support.js';
 
-for (const engine of ['raft', 'semisync', 'lww']) {
-  t.test(`${engine}: the source of a move that has arrived keeps the partition`, async (t) => {
-    const topology = { replicas: 4, keyspaces: { default: {}, placed: { engine, replicationFactor: 3 } } };
-    const cluster = await VirtualCluster.start(t, { dir: testDirectory(t), topology });
-    const recordAt = (id: string) => controlOf(cluster, id).records.find(({ config }) => config.name === 'placed');
-    await cluster.until('the placement', () => recordAt('n1') !== undefined);
-    await cluster.ready();
-    const source = assertDefined(recordAt('n1')?.assignment?.[0]?.[0], 'the partition has a holder');
-    t.equal(await put(cluster, source, 'placed', 'old'), 'ok');
-    for (const { replica } of cluster.running) {
-      const { moves } = assertDefined(replica.system, 'there is a system group');
-      const check = moves.check.bind(moves);
-      moves.check = (records) => check(records.filter((record) => record.moves?.[0]?.arrived !== true));
-    }
-    await controlOf(cluster, source).system.placement.rebalance({ drain: [source], undrain: [], dryRun: false });
-    await cluster.until('the arrival', () => recordAt(source)?.moves?.[0]?.arrived === true);
-    await cluster.sleep(1000);
-    await cluster.stopAll();
+for (const [engine, isRemoved] of [
+  ['raft', false],
+  ['raft', true],
+  ['semisync', false],
+  ['semisync', true],
+  ['lww', false],
+] as const) {
+  t.test(
+    `${engine}: the source of a move keeps the partition ${isRemoved ? 'after' : 'before'} its removal`,
+    async (t) => {
+      const topology = { replicas: 4, keyspaces: { default: {}, placed: { engine, replicationFactor: 3 } } };
+      const cluster = await VirtualCluster.start(t, { dir: testDirectory(t), topology });
+      const recordAt = (id: string) => controlOf(cluster, id).records.find(({ config }) => config.name === 'placed');
+      await cluster.until('the placement', () => recordAt('n1') !== undefined);
+      await cluster.ready();
+      const source = assertDefined(recordAt('n1')?.assignment?.[0]?.[0], 'the partition has a holder');
+      t.equal(await put(cluster, source, 'placed', 'old'), 'ok');
+      for (const { replica } of cluster.running) {
+        const { moves, store } = assertDefined(replica.system, 'there is a system group');
+        const check = moves.check.bind(moves);
+        const replace = store.replace.bind(store);
+        store.replace = (record, ...rest) =>
+          record.moves?.[0]?.arrived === true ? Promise.resolve(false) : replace(record, ...rest);
+        if (!isRemoved)
+          moves.check = (records) => check(records.filter((record) => record.moves?.[0]?.arrived !== true));
+      }
+      // Only a leader is sure to have the entry of its own removal.
+      const placed = [...cluster.node(source).replica.members.keys()].find((group) => group.startsWith('placed'));
+      if (engine === 'raft') await cluster.lead(source, placed);
+      await controlOf(cluster, source).system.placement.rebalance({ drain: [source], undrain: [], dryRun: false });
+      await cluster.until('the arrival', () => recordAt(source)?.moves?.[0]?.arrived === true);
+      await cluster.sleep(1000);
+      await cluster.stopAll();
 
-    const stopped = await StoppedDirectory.open(cluster.dirOf(source));
-    const plans = planRecovery(stopped);
-    const missing = missingPartitions(stopped, plans);
-    await recoverAlone(stopped, plans, 'ab'.repeat(16));
-    await stopped.close();
-    const { replica } = await cluster.start(source);
-    await cluster.sleep(5000);
-    t.equal(await put(cluster, source, 'placed', 'new'), 'ok');
-    t.ok([...replica.members.values()].some(({ reader }) => reader.has('old') && reader.has('new')));
-    t.strictSame(missing, []);
-  });
+      const stopped = await StoppedDirectory.open(cluster.dirOf(source));
+      t.doesNotThrow(() => planRecovery(stopped));
+      const plans = planRecovery(stopped);
+      const missing = missingPartitions(stopped, plans);
+      await recoverAlone(stopped, plans, 'ab'.repeat(16));
+      await stopped.close();
+      const { replica } = await cluster.start(source);
+      await cluster.sleep(5000);
+      t.equal(await put(cluster, source, 'placed', 'new'), 'ok');
+      t.ok([...replica.members.values()].some(({ reader }) => reader.has('old') && reader.has('new')));
+      t.strictSame(missing, []);
+    },
+  );
 }
 
 t.test('a semisync partition that has a promise and no entry stays semisync', async (t) => {
@@ -54,6 +71,9 @@ t.test('a semisync partition that has a promise and no entry stays semisync', as
     .system.create('placed', options)
     .catch(() => undefined);
   await cluster.sleep(2000);
+  const leader = cluster.running.find(({ replica }) => replica.semisyncMembers[0]?.isLeader === true);
+  await cluster.stop(assertDefined(leader, 'the partition has a leader').id);
+  await cluster.sleep(5000);
   const { id } = assertDefined(
     cluster.running.find(({ replica }) => replica.semisyncMembers[0]?.logEnd.index === 0),
     'a holder has no entry',
