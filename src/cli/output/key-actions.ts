@@ -1,7 +1,7 @@
 /** The output of `archive changes`, `undo` and `restore --rewind`, which has a line for each key, and so is streamed. */
 import { Buffer, isUtf8 } from 'node:buffer';
 import { once } from 'node:events';
-import { partsOf, type Author } from '../../base/author.js';
+import { partsOf, type Author, type AuthorParts } from '../../base/author.js';
 import { utcText } from '../../base/time-text.js';
 import type { KeyString } from '../../kv/types.js';
 import type { Reason } from '../../transfer/revert/undo-ledger.js';
@@ -33,7 +33,10 @@ export function keyJson(key: KeyString): { readonly key: string } | { readonly k
 
 /** The user, and the client's name or address, each as --by takes it. */
 export function authorText(author: Author | null): string {
-  const { address, client, user } = partsOf(author);
+  return authorPartsText(partsOf(author));
+}
+
+export function authorPartsText({ address, client, user }: AuthorParts): string {
   return visible([user, client ?? address].filter((part) => part !== null).join(' ')) || 'unknown';
 }
 

@@ -1,4 +1,5 @@
 /** The table of contents of an archive, which its segments build up (FORMAT.md). Times are cluster time, in milliseconds since 1970. */
+import type { Author } from '../../base/author.js';
 import type { SavedLibrary } from '../backup/format/documents.js';
 import type { ClusterSettings } from '../backup/format/settings.js';
 import type { Blob } from './blobs.js';
@@ -84,6 +85,8 @@ export interface Deletion {
   readonly action: 'flush' | 'range' | 'drop' | 'rewind';
   /** The bounds of a range, or a note that the last writes before a drop are not in the archive. */
   readonly detail: string;
+  /** Absent if the log names none, and for a drop or rewind. */
+  readonly author?: Author;
   /** The last time at which the keys were there. */
   readonly beforeMs: number;
   /** Of a rewind: the time up to which its keyspaces were a mix of two states; null while they are. */

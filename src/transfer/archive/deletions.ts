@@ -1,10 +1,11 @@
 /** Finds the commands in a log that delete many keys at once, so that an operator can restore the time before them. */
 import { Buffer } from 'node:buffer';
 import { FLUSHES } from '../../access/denied-commands.js';
-import { DELETION_LINE, deletionOf } from '../../base/author.js';
+import { DELETION_LINE, deletionOf, withoutDeletion, type Author } from '../../base/author.js';
 import { stringOf } from '../../commands/arguments.js';
 import { decodeBatch as decodeDelta } from '../../engines/leaderless/batch-codec.js';
-import { decodeBatch } from '../../kv/batch-reader.js';
+import { AuthorReader } from '../../kv/batch-authors.js';
+import { BatchReader, decodeBatch } from '../../kv/batch-reader.js';
 import { uncompressBatch } from '../../kv/compressed-batch.js';
 import { outlinesOf } from '../../kv/dotted/outlines.js';
 import { bodyOf } from '../../kv/merged/effects.js';
@@ -14,22 +15,35 @@ import type { ArchiveWriter } from './writer.js';
 
 const DETAIL_BYTES_MAX = 300;
 
-export function deletionIn(payload: Uint8Array): Pick<Deletion, 'action' | 'detail'> | null {
+type LoggedDeletion = Pick<FoundDeletion, 'action' | 'author' | 'detail' | 'startMs'>;
+
+function byAuthor(logged: Author | undefined): Pick<Deletion, 'author'> {
+  const author = withoutDeletion(logged);
+  return author === null ? {} : { author };
+}
+
+export function deletionIn(payload: Uint8Array): LoggedDeletion | null {
   const batch = uncompressBatch(payload);
   const bytes = Buffer.from(batch.buffer, batch.byteOffset, batch.length);
   // Decoding every batch would cost the archiver more than all its other work.
   if (![...FLUSHES, DELETION_RECORD].some((name) => bytes.includes(name, 0, 'latin1'))) return null;
-  const decoded = decodeBatch(batch);
-  for (const { args, name } of decoded.ok ? decoded.commands.flatMap(({ calls }) => calls?.list ?? []) : []) {
-    if (FLUSHES.includes(name)) return { action: 'flush', detail: '' };
-    if (name === 'private.set' && stringOf(args[0]).startsWith(DELETION_RECORD))
-      return { action: 'range', detail: Buffer.from(args[1] ?? []).toString('utf8', 0, DETAIL_BYTES_MAX) };
+  if (!decodeBatch(batch).ok) return null;
+  const [reader, authors] = [new BatchReader(batch), new AuthorReader(batch)];
+  while (reader.next() !== 'end') {
+    const author = authors.next();
+    if (reader.changeSet() !== null) continue;
+    for (const { args, name } of reader.decode().calls?.list ?? []) {
+      if (FLUSHES.includes(name)) return { action: 'flush', detail: '', ...byAuthor(author) };
+      if (name !== 'private.set' || !stringOf(args[0]).startsWith(DELETION_RECORD)) continue;
+      const detail = Buffer.from(args[1] ?? []).toString('utf8', 0, DETAIL_BYTES_MAX);
+      return { action: 'range', detail, ...byAuthor(author) };
+    }
   }
   return null;
 }
 
 /** Like `deletionIn`, for a batch of a leaderless group. Each batch of the command has the time of its start. */
-export function deletionInDelta(encoded: Uint8Array): Pick<FoundDeletion, 'action' | 'detail' | 'startMs'> | null {
+export function deletionInDelta(encoded: Uint8Array): LoggedDeletion | null {
   const payload = decodeDelta(encoded)?.payload;
   if (payload === undefined) return null;
   const body = uncompressBatch(bodyOf(payload));
@@ -41,6 +55,7 @@ export function deletionInDelta(encoded: Uint8Array): Pick<FoundDeletion, 'actio
       action: deletion.detail === undefined ? 'flush' : 'range',
       detail: deletion.detail ?? '',
       startMs: deletion.startMs,
+      ...byAuthor(author),
     };
   }
   return null;
@@ -48,13 +63,13 @@ export function deletionInDelta(encoded: Uint8Array): Pick<FoundDeletion, 'actio
 
 /** The partitions of one command are taken to delete within this time of each other. */
 const SAME_COMMAND_MS = 1000;
-/** Flushes of two keyspaces that are this close count as one FLUSHALL, with which the writes between them are concurrent. */
+/** One author's flushes of two keyspaces that are this close count as one FLUSHALL, with which the writes between them are concurrent. */
 const CONCURRENT_MS = 100;
 const RECENT_MAX = 64;
 /** Every full segment repeats the list, and a test suite may flush all day. */
 const LISTED_MAX = 2000;
 
-export interface FoundDeletion extends Pick<Deletion, 'action' | 'beforeMs' | 'detail'> {
+export interface FoundDeletion extends Pick<Deletion, 'action' | 'author' | 'beforeMs' | 'detail'> {
   /** The timestamp that the deletion's batch has in the log. */
   readonly stampMs: number;
   /** The time of the chain's batch before that one. */
@@ -85,12 +100,16 @@ export class DeletionList {
       !other.record.keyspaces.includes(keyspace) &&
       Math.abs(found.beforeMs - other.record.beforeMs) > CONCURRENT_MS &&
       Math.max(writtenMs, other.writtenMs) > Math.min(found.beforeMs, other.record.beforeMs);
-    let command = this.#recent.find(
+    // A batch of a replica of 0.9 names no author, so it may belong to anybody's command.
+    const ofAuthor = this.#recent.filter(
+      ({ record: { author } }) => author === undefined || found.author === undefined || author === found.author,
+    );
+    let command = ofAuthor.find(
       ({ record: { detail }, starts }) => startMs !== undefined && starts.has(startMs) && detail === found.detail,
     );
     if (command?.stamps.has(name) === true && command.record.beforeMs <= found.beforeMs) return;
     // During a renewal two chains of a partition show the same entry.
-    command ??= this.#recent
+    command ??= ofAuthor
       .filter((each) => !losesWrites(each))
       .find(
         ({ record: { action, beforeMs, detail }, stamps }) =>
@@ -114,6 +133,7 @@ export class DeletionList {
     if (startMs !== undefined) command.starts.add(startMs);
     command.writtenMs = Math.max(command.writtenMs, writtenMs);
     command.record = {
+      ...found,
       ...command.record,
       keyspaces: [...new Set([...keyspaces, keyspace])].sort(),
       beforeMs: Math.min(beforeMs, found.beforeMs),

@@ -1,4 +1,5 @@
 /** The overview of an archive: its restorable times, gaps, deletions and damage. */
+import { partsOf, type AuthorParts } from '../../../base/author.js';
 import { utcText } from '../../../base/time-text.js';
 import { rewindLine } from '../../revert/rewind-text.js';
 import { recordsOf, type Contents, type Deletion } from '../contents.js';
@@ -25,6 +26,7 @@ export interface Overview {
   /** `before` is the last time at which the keys were there. `only` appears if that is in a gap: the keyspaces that have none. */
   readonly deletions: readonly (Pick<Deletion, 'action' | 'detail' | 'keyspaces'> & {
     readonly before: string;
+    readonly author?: AuthorParts;
     readonly only?: readonly string[];
     /** The command that takes it back; absent if the archive has none of its keyspaces at that time. */
     readonly rewind?: string;
@@ -64,14 +66,22 @@ function gapsOf(contents: Contents, isCopied: boolean): Overview['gaps'] {
 function shownDeletion(
   target: string,
   contents: Contents,
-  { action, beforeMs, detail, keyspaces }: Deletion,
+  { action, author, beforeMs, detail, keyspaces }: Deletion,
 ): Overview['deletions'][number] {
   const { choices, lacking } = planAt(contents, beforeMs);
   const only = keyspaces.filter((name) => choices.some(({ keyspace }) => keyspace === name));
   // A rewind of the whole keyspace would take back far more than the deletion of a range.
   const rewind = only.length > 0 &&
     action !== 'range' && { rewind: rewindLine({ target, atMs: beforeMs, keyspaces: only }) };
-  return { before: utcText(beforeMs), action, keyspaces, detail, ...(lacking.length > 0 && { only }), ...rewind };
+  return {
+    before: utcText(beforeMs),
+    action,
+    keyspaces,
+    detail,
+    ...(author !== undefined && { author: partsOf(author) }),
+    ...(lacking.length > 0 && { only }),
+    ...rewind,
+  };
 }
 
 /** Lists the target. Unless `found` is from a survey, a missing or cold object causes one, so that no lost time is shown as restorable. */

@@ -5,6 +5,7 @@ import { encodeBatch } from '../../../../src/engines/leaderless/batch-codec.js';
 import { isLeaderless } from '../../../../src/replica/groups/any-member.js';
 import { cursorAt, deltasAfter } from '../../../../src/replica/groups/leaderless/delta-order.js';
 import { recordsOf } from '../../../../src/transfer/archive/contents.js';
+import { partsOf } from '../../../../src/base/author.js';
 import { deletionsOf, restorableSpans } from '../../../../src/transfer/archive/coverage.js';
 import { Archived } from './archived-redis.js';
 
@@ -68,6 +69,21 @@ t.test('a FLUSHALL is one row, and the time before it has every key of a placed 
   );
   t.equal((await archived.valuesAt(deletions[0]!.beforeMs)).length, keys.length);
   t.strictSame(await archived.valuesAt(Infinity), ['newer=v']);
+});
+
+t.test('the flushes of two authors never share a row, however near they are', async (t) => {
+  const archived = await Archived.start(t, MERGING);
+  await archived.ask('n1', 'ann', 'SET a v', 'SELECT 0', 'SET a v');
+  await archived.between();
+  await archived.ask('n1', 'ann', 'SELECT 0', 'FLUSHDB');
+  await archived.between();
+  await archived.ask('n2', 'bob', 'SET between v', 'FLUSHDB');
+  const deletions = deletionsOf(await archived.caughtUp());
+  t.strictSame(
+    deletions.map(({ author = null, keyspaces }) => `${partsOf(author).client} ${keyspaces.join()}`),
+    ['ann default', 'bob likes'],
+  );
+  t.strictSame(await archived.valuesAt(deletions.at(-1)!.beforeMs), ['a=v', 'between=v']);
 });
 
 t.test('a chain goes on at another member, and reads both sides of a network partition', async (t) => {
