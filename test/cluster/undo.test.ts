@@ -102,6 +102,10 @@ t.test('undo and archive changes', async (t) => {
     t.strictSame([await feed.mget('a', 'begun'), await feed.hgetall('h')], [['1', 'again'], { f: '1' }]);
   });
 
+  await t.test('show names the author of a flush', async (t) => {
+    t.match(await site.output('archive', 'show', target), /author\n--at \S+ +flush +feed +cleaner\n/);
+  });
+
   await t.test('changes names the author of each change, through every replica and interface', async (t) => {
     const since = await site.moment();
     for (const place of [0, 1, 2]) {
@@ -140,6 +144,33 @@ t.test('undo and archive changes', async (t) => {
       rows.reduce((sum, { created }) => sum + created, 0),
       2,
     );
+  });
+
+  await t.test('a database number is refused with the name to use', async (t) => {
+    const since = await site.moment();
+    await site.redis(t, 0, { db: 7 }).set('a', '1');
+    const at = await site.untilArchived();
+    for (const words of [
+      ['undo', target, '--since', since],
+      ['archive', 'changes', target],
+      ['restore', target, '--at', at, '--rewind'],
+      ['restore', target, '--missing'],
+    ])
+      t.matchStrict(await site.kvorum(...words, '--keyspace', '7'), { exit: 7, stderr: /use --keyspace default\.7/ });
+    t.matchStrict(await undo(since, '--keyspace', '0'), { exit: 7, stderr: /--keyspace takes a name/ });
+  });
+
+  await t.test('a gap in one keyspace is refused with the others, and with the cost of a later start', async (t) => {
+    await site.output('keyspace', 'create', 'brief');
+    const since = await site.untilArchived();
+    await good.set('price:1', 'NaN');
+    await site.output('keyspace', 'drop', 'brief', '--yes');
+    await site.untilArchived();
+    t.matchStrict(await undo(since), {
+      exit: 6,
+      stderr:
+        /Choose the keyspaces without a gap, by --keyspace (?:(?:default|feed|default\.7),? ){3}or --since \S+, which leaves the earlier writes/,
+    });
   });
 
   await t.test('an undo that cannot be right changes nothing', async (t) => {

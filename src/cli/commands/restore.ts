@@ -10,6 +10,7 @@ import { keyspaceMeant } from '../../transfer/backup/restore/restore-databases.j
 import { planRestore } from '../../transfer/backup/restore/restore-plan.js';
 import { RestoreLogin } from '../../transfer/backup/restore/restore-users.js';
 import { bytesText } from '../../transfer/shared/progress.js';
+import { checkKeyspacesKnown } from '../../transfer/shared/unknown-keyspace.js';
 import { prefixOption } from '../key-prefix.js';
 import { printJson } from '../output/json.js';
 import { ProgressLine } from '../output/progress-line.js';
@@ -195,11 +196,7 @@ function chosenIn(
   { keyspaces }: BackupSummary,
   { into, keys, keyspace, missing, prefix }: RestoreFlags,
 ): readonly string[] {
-  const unknown = keyspace?.find((name) => !keyspaces.includes(name));
-  if (unknown !== undefined) {
-    const detail = `The backup has no keyspace ${unknown}; it has: ${keyspaces.join(', ')}`;
-    throw new KvorumError('unknown_keyspace', detail);
-  }
+  checkKeyspacesKnown('The backup', keyspace ?? [], keyspaces);
   const chosen = keyspace ?? keyspaces;
   if (into !== undefined && chosen.length !== 1) {
     throw new KvorumError(

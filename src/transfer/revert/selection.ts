@@ -1,10 +1,10 @@
 /** The writes that `archive changes` lists, and that `undo` takes back. */
 import { isAuthorNamed, type Author } from '../../base/author.js';
-import { KvorumError } from '../../base/errors/error.js';
 import { utcText } from '../../base/time-text.js';
 import type { KeyString } from '../../kv/types.js';
 import { recordsOf, type Contents, type Span } from '../archive/contents.js';
 import { loggedSpans } from '../archive/coverage.js';
+import { checkKeyspacesKnown } from '../shared/unknown-keyspace.js';
 import type { ArchiveTail } from './archive-tail.js';
 
 export interface Selection {
@@ -34,13 +34,7 @@ export function keyspacesSince(
   fromMs: number,
 ): readonly string[] {
   const lifetimes = recordsOf(contents, 'lifetime');
-  const known = new Set(lifetimes.map(({ keyspace }) => keyspace));
-  const unknown = chosen.find((name) => !known.has(name));
-  if (unknown !== undefined)
-    throw new KvorumError(
-      'unknown_keyspace',
-      `${target.address} has no keyspace ${unknown}; it has: ${[...known].join(', ')}`,
-    );
+  checkKeyspacesKnown(target.address, chosen, [...new Set(lifetimes.map(({ keyspace }) => keyspace))]);
   const recent = lifetimes.flatMap(({ keyspace, toMs }) => ((toMs ?? Infinity) >= fromMs ? keyspace : []));
   return [...new Set(chosen.length > 0 ? chosen : recent)];
 }

@@ -103,11 +103,16 @@ function checkWhole(
   sinceMs: number,
   untilMs: number,
 ): void {
-  for (const name of keyspaces) {
-    const gap = gapsIn(contents, name, [sinceMs, untilMs]).at(-1);
+  const gaps = new Map(keyspaces.map((name) => [name, gapsIn(contents, name, [sinceMs, untilMs]).at(-1)]));
+  const whole = keyspaces.filter((name) => gaps.get(name) === undefined);
+  for (const [name, gap] of gaps) {
     if (gap === undefined) continue;
-    const advice = gap[1] < untilMs ? `--since ${utcText(gap[1] + 1)}` : `--until ${utcText(gap[0] - 1)}`;
-    const detail = `${target.address} lacks ${gapText(name, gap)}. Nothing was changed. Choose ${advice}, or other keyspaces with --keyspace`;
+    const others = whole.length === 0 ? '' : `the keyspaces without a gap, by --keyspace ${whole.join(' ')}, or `;
+    const shorter =
+      gap[1] < untilMs
+        ? `--since ${utcText(gap[1] + 1)}, which leaves the earlier writes in place`
+        : `--until ${utcText(gap[0] - 1)}, which leaves the later writes in place`;
+    const detail = `${target.address} lacks ${gapText(name, gap)}. Nothing was changed. Choose ${others}${shorter}`;
     throw new KvorumError('time_not_archived', detail);
   }
 }

@@ -7,6 +7,7 @@ import { visible } from '../../../base/visible.js';
 import type { NamedFile } from '../../backup/backup-chain.js';
 import { ScratchDisk, scratchFailure } from '../../shared/files/scratch-disk.js';
 import { bytesText } from '../../shared/progress.js';
+import { checkKeyspacesKnown } from '../../shared/unknown-keyspace.js';
 import { recordsOf, type Contents } from '../contents.js';
 import { planAt, reachOf, restorableSpans, type Choice, rewindSpans } from '../coverage.js';
 import { backupAt } from '../replay.js';
@@ -131,9 +132,7 @@ export function choose(
   allowsAbsent = false,
 ): ReturnType<typeof planAt> {
   const known = [...new Set(recordsOf(contents, 'lifetime').map(({ keyspace }) => keyspace))];
-  const unknown = keyspaces.find((name) => !known.includes(name));
-  if (unknown !== undefined)
-    throw new KvorumError('unknown_keyspace', `${address} has no keyspace ${unknown}; it has: ${known.join(', ')}`);
+  checkKeyspacesKnown(address, keyspaces, known);
   const plan = planAt(contents, at ?? Infinity, keyspaces);
   const spans = restorableSpans(contents, keyspaces);
   const rewound = rewindSpans(contents, keyspaces).find(
