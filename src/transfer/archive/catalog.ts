@@ -103,7 +103,15 @@ export class CatalogFollower {
     chains.follow(followed, nowMs);
   }
 
-  async #record({ completeMs, drops, historyId, librariesRevision: revision, settings }: Catalog): Promise<void> {
+  async #record(catalog: Catalog): Promise<void> {
+    const {
+      completeMs,
+      drops,
+      historyId,
+      hurryUntilMs: hurriedMs = 0,
+      librariesRevision: revision,
+      settings,
+    } = catalog;
     const { source, tenure, writer } = this.#options;
     const [nowMs, readMs] = [Math.floor(completeMs), tenure.options.clock.monotonicMs()];
     // The chains do not wait for the target, and the lifetimes only count once `catalogMs` has passed their start.
@@ -124,7 +132,7 @@ export class CatalogFollower {
       );
     const unseen = unseenAfter(writer.summary, nowMs, readMs - (this.#readMs ?? readMs));
     this.#readMs = readMs;
-    writer.updateSummary({ historyId: writer.summary.historyId ?? historyId, catalogMs: nowMs, unseen });
+    writer.updateSummary({ historyId: writer.summary.historyId ?? historyId, catalogMs: nowMs, hurriedMs, unseen });
   }
 
   async #recordLifetimes({ drops, settings }: Pick<Catalog, 'drops' | 'settings'>, nowMs: number): Promise<void> {

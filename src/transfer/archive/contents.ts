@@ -113,6 +113,8 @@ export interface Summary {
   readonly fromMs: number;
   /** The time up to which the lifetimes and the catalog are known. */
   readonly catalogMs: number;
+  /** The cluster's `Catalog.hurryUntilMs` at `catalogMs`, by which a command tells its own cluster's archive from a clone's. */
+  readonly hurriedMs?: number;
   /** The revision of the last drop that the lifetimes account for. */
   readonly dropRevision?: number;
   /** The retention of the last archiver. The next one goes on with it, unless it is given another. */

@@ -8,6 +8,7 @@ import { loggedSpans } from '../archive/coverage.js';
 import { segmentName } from '../archive/names.js';
 import { isDamage, openArchive, readSegment, type Segment } from '../archive/segments.js';
 import type { ArchiveTarget } from '../archive/target.js';
+import { SKEW_MS_MAX } from '../archive/timeline.js';
 import type { RevertTarget } from './target.js';
 
 const POLL_MS = 20;
@@ -16,6 +17,8 @@ const HURRY_EVERY_MS = 1000;
 const RELIST_MS = 4000;
 /** The wait for an archive that makes no progress. A standby takes over within 10 s, and may have to read much. */
 const PATIENCE_MS = 45_000;
+/** The new states of the archive that must all lack the command's hurry. One may be from a replica that had not applied it. */
+const OWNER_ROUNDS = 3;
 
 export interface Timing {
   readonly clock: Pick<Clock, 'monotonicMs'>;
@@ -95,10 +98,34 @@ export class ArchiveTail {
     }
   }
 
+  /**
+   * Rejects with `archive_of_other_cluster` if the archive grows, but from another cluster. A clone has the name and the history id
+   * of its original, so the command hurries its cluster, and looks for that in the archive. Rejects like `reach` too.
+   */
+  async checkOwner(
+    keyspaces: readonly string[],
+    cluster: Pick<RevertTarget, 'catalog' | 'hurry'>,
+    timing: Timing,
+  ): Promise<void> {
+    const { completeMs: startMs } = await cluster.catalog();
+    // An archiver of 0.9 notes no hurry, and neither does one whose archive is ahead of a corrected clock.
+    if (this.#contents.summary.hurriedMs === undefined || this.#contents.summary.catalogMs > startMs + SKEW_MS_MAX)
+      return;
+    await cluster.hurry();
+    for (let round = 0; round < OWNER_ROUNDS; round++) {
+      const { completeMs, hurryUntilMs } = await cluster.catalog();
+      await this.reach(Math.max(completeMs, this.#contents.summary.catalogMs + 1), keyspaces, cluster, timing);
+      const { hurriedMs = 0 } = this.#contents.summary;
+      if (hurriedMs > startMs || hurriedMs === hurryUntilMs) return;
+    }
+    const detail = `${this.target.address} is being written from another cluster, which is a clone of this one or its original. Nothing was changed. Check --node and the archive's address`;
+    throw new KvorumError('archive_of_other_cluster', detail);
+  }
+
   #behind(reachedMs: number, isRunning: boolean): KvorumError {
     const reach = reachedMs === 0 ? 'has no complete state yet' : `has the writes only up to ${utcText(reachedMs)}`;
     const cause = isRunning
-      ? 'makes no progress: kvorum doctor names its error'
+      ? 'makes no progress: kvorum doctor names its error. If there is none, this is a copy of the archive, or its archiver is of 0.9'
       : 'no archiver runs: start kvorum archive run';
     return new KvorumError('archive_behind', `${this.target.address} ${reach}, and ${cause}`);
   }

@@ -43,5 +43,8 @@ export async function rewindCluster(
       else await createKeyspace(client, name, { ...given, ...(database !== undefined && { database }) }, options.warn);
     }
   };
-  return await rewind({ ...request, choices }, { ...open, ...options, cluster, create, random: randomId });
+  return await rewind(
+    { ...request, choices },
+    { ...open, ...options, cluster, create, random: randomId, checksOwner: true },
+  );
 }

@@ -13,6 +13,7 @@ import { planAt, restorableSpans } from '../../../../src/transfer/archive/covera
 import { install, replayChains, type ReplayOptions } from '../../../../src/transfer/archive/replay.js';
 import { batchesOf, openArchive, readSegment, segmentsBetween } from '../../../../src/transfer/archive/segments.js';
 import { DOUBTFUL_BREAKS, type ArchiveSource } from '../../../../src/transfer/archive/source.js';
+import { ArchiveTail } from '../../../../src/transfer/revert/archive-tail.js';
 import { VirtualCluster } from '../../../fixtures/virtual-cluster.js';
 import { connectTo } from '../../../fixtures/virtual-redis.js';
 import type { ReplayedPartition } from '../../../../src/transfer/archive/replayed-partition.js';
@@ -94,6 +95,10 @@ export class Archived {
     const nowMs = this.cluster.running[0]!.router.nowMs();
     await this.cluster.sleep(10);
     return nowMs;
+  }
+
+  async tail(): Promise<ArchiveTail> {
+    return new ArchiveTail(this.#target, await this.caughtUp());
   }
 
   async caughtUp(): Promise<Contents> {
