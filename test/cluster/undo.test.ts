@@ -103,7 +103,7 @@ t.test('undo and archive changes', async (t) => {
   });
 
   await t.test('show names the author of a flush', async (t) => {
-    t.match(await site.output('archive', 'show', target), /author\n--at \S+ +flush +feed +cleaner\n/);
+    t.matchStrict(await site.output('archive', 'show', target), /author\n--at \S+ +flush +feed +cleaner\n/);
   });
 
   await t.test('changes names the author of each change, through every replica and interface', async (t) => {

@@ -10,7 +10,7 @@ import { keyspaceMeant } from '../../transfer/backup/restore/restore-databases.j
 import { planRestore } from '../../transfer/backup/restore/restore-plan.js';
 import { RestoreLogin } from '../../transfer/backup/restore/restore-users.js';
 import { bytesText } from '../../transfer/shared/progress.js';
-import { checkKeyspacesKnown } from '../../transfer/shared/unknown-keyspace.js';
+import { checkKeyspacesKnown } from '../../transfer/archive/unknown-keyspace.js';
 import { prefixOption } from '../key-prefix.js';
 import { printJson } from '../output/json.js';
 import { ProgressLine } from '../output/progress-line.js';

@@ -17,8 +17,8 @@ const HURRY_EVERY_MS = 1000;
 const RELIST_MS = 4000;
 /** The wait for an archive that makes no progress. A standby takes over within 10 s, and may have to read much. */
 const PATIENCE_MS = 45_000;
-/** The new states of the archive that must all lack the command's hurry. One may be from a replica that had not applied it. */
-const OWNER_ROUNDS = 3;
+/** An archive that has passed a hurry by this much must show it, whichever replica its archiver reads. */
+const HURRY_SEEN_MS = 2 * SKEW_MS_MAX;
 
 export interface Timing {
   readonly clock: Pick<Clock, 'monotonicMs'>;
@@ -112,12 +112,12 @@ export class ArchiveTail {
     if (this.#contents.summary.hurriedMs === undefined || this.#contents.summary.catalogMs > startMs + SKEW_MS_MAX)
       return;
     await cluster.hurry();
-    for (let round = 0; round < OWNER_ROUNDS; round++) {
-      const { completeMs, hurryUntilMs } = await cluster.catalog();
+    const { completeMs, hurryUntilMs } = await cluster.catalog();
+    do {
       await this.reach(Math.max(completeMs, this.#contents.summary.catalogMs + 1), keyspaces, cluster, timing);
       const { hurriedMs = 0 } = this.#contents.summary;
       if (hurriedMs > startMs || hurriedMs === hurryUntilMs) return;
-    }
+    } while (this.#contents.summary.catalogMs <= completeMs + HURRY_SEEN_MS);
     const detail = `${this.target.address} is being written from another cluster, which is a clone of this one or its original. Nothing was changed. Check --node and the archive's address`;
     throw new KvorumError('archive_of_other_cluster', detail);
   }

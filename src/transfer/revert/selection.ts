@@ -4,7 +4,7 @@ import { utcText } from '../../base/time-text.js';
 import type { KeyString } from '../../kv/types.js';
 import { recordsOf, type Contents, type Span } from '../archive/contents.js';
 import { loggedSpans } from '../archive/coverage.js';
-import { checkKeyspacesKnown } from '../shared/unknown-keyspace.js';
+import { checkKeyspacesKnown } from '../archive/unknown-keyspace.js';
 import type { ArchiveTail } from './archive-tail.js';
 
 export interface Selection {

@@ -7,7 +7,7 @@ import { visible } from '../../../base/visible.js';
 import type { NamedFile } from '../../backup/backup-chain.js';
 import { ScratchDisk, scratchFailure } from '../../shared/files/scratch-disk.js';
 import { bytesText } from '../../shared/progress.js';
-import { checkKeyspacesKnown } from '../../shared/unknown-keyspace.js';
+import { checkKeyspacesKnown } from '../unknown-keyspace.js';
 import { recordsOf, type Contents } from '../contents.js';
 import { planAt, reachOf, restorableSpans, type Choice, rewindSpans } from '../coverage.js';
 import { backupAt } from '../replay.js';

@@ -15,14 +15,14 @@ t.test('a command tells the archive of its cluster from those that it cannot use
     hurry: () => Promise.resolve(true),
   };
   const tail = await archived.tail();
-  await t.rejects(tail.checkOwner([], clone, time), { code: 'archive_of_other_cluster' });
+  await t.rejects(tail.checkOwner([], clone, time), { code: /^archive_of_other_cluster$/ });
   await t.resolves(tail.checkOwner([], own, time));
   await archived.cluster.sleep(4000);
   await t.rejects(
     tail.checkOwner([], clone, time),
-    { code: 'archive_of_other_cluster' },
+    { code: /^archive_of_other_cluster$/ },
     'an earlier hurry is no proof',
   );
   const copy = new ArchiveTail(frozenTarget(new Map()), tail.contents);
-  await t.rejects(copy.checkOwner([], own, time), { code: 'archive_behind', message: /a copy of the archive/ });
+  await t.rejects(copy.checkOwner([], own, time), { code: /^archive_behind$/, message: /a copy of the archive/ });
 });

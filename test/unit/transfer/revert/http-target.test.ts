@@ -16,5 +16,5 @@ t.test('a replica without the routes of an undo is named as too old', async (t) 
     client.close();
     server.close();
   });
-  await t.rejects(httpTarget(client).hurry(), { code: 'unsupported_operation', message: /older than 0\.10/ });
+  await t.rejects(httpTarget(client).hurry(), { code: /^unsupported_operation$/, message: /older than 0\.10/ });
 });
