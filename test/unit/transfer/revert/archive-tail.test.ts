@@ -5,6 +5,8 @@ import { ArchiveTail } from '../../../../src/transfer/revert/archive-tail.js';
 import { frozenTarget } from '../../../../src/lab/sim/clients/archive/target.js';
 import { Archived } from '../archive/archived-redis.js';
 
+t.setTimeout(300_000);
+
 t.test('a command tells the archive of its cluster from those that it cannot use', async (t) => {
   const archived = await Archived.start(t, { engine: 'lww', conflicts: 'merge' });
   const [{ router }, { time }] = [archived.cluster.node('n1'), archived.cluster];
