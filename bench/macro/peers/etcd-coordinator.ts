@@ -6,6 +6,8 @@ import type { Coordinator } from './coordinator.js';
 /** The fields of etcd's gRPC API that the benchmark uses. */
 const { root } = protobuf.parse(`syntax = "proto3";
   message Put { string key = 1; string value = 2; int64 lease = 3; }
+  message Range { string key = 1; }
+  message Ranged { repeated Item items = 2; }
   message Grant { int64 ttl = 1; int64 id = 2; }
   message KeepAlive { int64 id = 1; }
   message KeptAlive { int64 id = 2; int64 ttl = 3; }
@@ -64,6 +66,10 @@ export class EtcdCoordinator implements Coordinator {
 
   async put(key: string, value: string, lease = 0): Promise<void> {
     await this.#call('etcdserverpb.KV/Put', encode('Put', { key, value, lease }));
+  }
+
+  get(key: string): Promise<Message> {
+    return this.#call('etcdserverpb.KV/Range', encode('Range', { key }), 'Ranged');
   }
 
   async contender(name: string): ReturnType<Coordinator['contender']> {

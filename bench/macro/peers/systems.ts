@@ -21,6 +21,8 @@ export interface RunningSystem {
   /** The ids of the system's processes. */
   readonly pids: readonly number[];
   stop(): Promise<void>;
+  /** After `stop`, starts new processes on the same data and ports. Absent for etcd. */
+  startAgain?(): Promise<RunningSystem>;
 }
 
 export interface SystemSpec {
@@ -30,6 +32,8 @@ export interface SystemSpec {
   readonly protocol: 'kvorum' | 'redis' | 'etcd';
   /** The command that follows each pipeline of writes and waits for their replication. */
   readonly confirmation?: (connections: number) => string;
+  /** The program and the first arguments of Kvorum's command line; absent for other systems. */
+  readonly commandLine?: readonly string[];
   /** The installed version; null when the system is not installed. */
   version(): string | null;
   /** `hasLeases` makes Kvorum serve reads under the leader's lease. */
@@ -99,6 +103,7 @@ export function kvorum(
     name: processes === 1 ? 'kvorum' : 'kvorum-processes',
     promise: 'fsync on a majority',
     protocol: 'kvorum',
+    commandLine: [node, executable],
     version: () => commitOf(ROOT) ?? 'unknown',
     start: async (folder, hasLeases = false) => {
       const ports = await freePorts(9);
@@ -112,20 +117,18 @@ export function kvorum(
       const file = join(folder, 'topology.yaml');
       writeFileSync(file, JSON.stringify({ cluster: 'bench', dataDir: join(folder, 'data'), replicas, ...options }));
       const which = processes === 1 ? [[]] : replicas.map(({ id }) => ['--replica', id]);
-      const children = which.map((args) => spawnQuietly(node, [...nodeFlags, executable, 'start', file, ...args]));
-      const running = processesOf(children);
       const leader = async (): Promise<{ port: number; httpPort: number }> => {
         const [httpPort = 0, port = 0] = ports.slice((await kvorumLeader(ports)) * 3 + 1);
         return { port, httpPort };
       };
       const redisPorts = ports.filter((_, at) => at % 3 === 2);
-      return {
-        ...(await leader()),
-        leader,
-        redisPorts,
-        nodes: replicas.map(({ http }) => `http://${http}`),
-        ...running,
+      const nodes = replicas.map(({ http }) => `http://${http}`);
+      const launch = async (): Promise<RunningSystem> => {
+        const children = which.map((args) => spawnQuietly(node, [...nodeFlags, executable, 'start', file, ...args]));
+        const running = processesOf(children);
+        return { ...(await leader()), leader, redisPorts, nodes, startAgain: launch, ...running };
       };
+      return launch();
     },
   };
 }
@@ -203,10 +206,13 @@ function redisServer(name: 'redis' | 'valkey'): Omit<SystemSpec, 'promise'> {
     start: async (folder) => {
       const ports = await freePorts(3);
       const [port = 0] = ports;
-      const children = ports.map((each) => spawnRedis(program, folder, each, each === port ? null : port));
-      for (const each of ports) await reachable(each);
-      await redisReplicated(port);
-      return { port, redisPorts: ports, ...processesOf(children) };
+      const launch = async (): Promise<RunningSystem> => {
+        const children = ports.map((each) => spawnRedis(program, folder, each, each === port ? null : port));
+        for (const each of ports) await reachable(each);
+        await redisReplicated(port);
+        return { port, redisPorts: ports, startAgain: launch, ...processesOf(children) };
+      };
+      return launch();
     },
   };
 }

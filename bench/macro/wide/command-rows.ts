@@ -2,7 +2,7 @@
 
 import { CALLS } from '../../../src/commands/index.js';
 
-interface Options {
+export interface Operation {
   /** The name of the first command by default. It begins with the name of the command that the row is for. */
   readonly id?: string;
   /** One operation. A second command keeps the data at its size, and is timed with the first. */
@@ -23,17 +23,17 @@ interface Options {
   readonly isFlush?: true;
 }
 
-export interface CommandRow extends Options {
+export interface CommandRow extends Operation {
   readonly id: string;
   /** Redis documents a constant or logarithmic cost, and request and reply are equally long at both sizes. */
   readonly isFlat: boolean;
 }
 
-type Definition = Options | string;
+type Definition = Operation | string;
 
 /** `template` for each of the commands, in place of its `%`. */
 const each = (names: string, template: string): string[] => names.split(' ').map((name) => template.replace('%', name));
-const ordered = (call: string): Options => ({ call, isOrdered: true });
+const ordered = (call: string): Operation => ({ call, isOrdered: true });
 const ten = (words: string): string => Array.from({ length: 10 }, () => words).join(' ');
 const ADD_TO_LOG = 'XADD log <serial>-1 field <value>';
 const ADD_TO_FEED = 'XADD feed MAXLEN <size> * field <value>';
@@ -240,7 +240,7 @@ const GROWING: readonly Definition[] = [
     refill: `XGROUP DESTROY stream doomed; ${DELIVER_ALL}`,
     cleanUp: 'XGROUP DESTROY stream doomed',
   },
-  ...['FLUSHDB', 'FLUSHALL'].map((call): Options => ({ call, refill: 'SET <member> <value>', isFlush: true })),
+  ...['FLUSHDB', 'FLUSHALL'].map((call): Operation => ({ call, refill: 'SET <member> <value>', isFlush: true })),
 ];
 
 /** The name of a command in the ids of rows, such as `get` or `xinfo-stream`. */
@@ -250,8 +250,8 @@ export function nameOf(command: string): string {
 }
 
 function rowOf(definition: Definition, isFlat: boolean): CommandRow {
-  const options = typeof definition === 'string' ? { call: definition } : definition;
-  return { id: nameOf(options.call.split('; ')[0] ?? ''), isFlat, ...options };
+  const operation = typeof definition === 'string' ? { call: definition } : definition;
+  return { id: nameOf(operation.call.split('; ')[0] ?? ''), isFlat, ...operation };
 }
 
 export const COMMAND_ROWS: readonly CommandRow[] = [

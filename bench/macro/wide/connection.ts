@@ -1,7 +1,9 @@
 import { connect, type Socket } from 'node:net';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { Words } from './inputs.js';
 
 const [ARRAY, BULK, ERROR, LF] = Buffer.from('*$-\n');
+const LOADING = { pollMs: 100, pollsMax: 300 } as const;
 
 interface Waiter {
   resolve(last: string): void;
@@ -73,5 +75,20 @@ export class Connection {
     if (this.#valuesLeft > 0 || this.#bulkBytesLeft > 0) return;
     if (this.#error === null) this.#waiter?.resolve(line);
     else this.#waiter?.reject(new Error(this.#error));
+  }
+}
+
+/** Sends one command on a connection of its own, and repeats it while the server loads its data. */
+export async function askWhenReady(port: number, command: Words): Promise<string> {
+  const connection = new Connection(port);
+  try {
+    for (let poll = 1; ; poll++) {
+      const reply = await connection.send([command]).catch((error: unknown) => error as Error);
+      if (typeof reply === 'string') return reply;
+      if (!reply.message.startsWith('LOADING') || poll === LOADING.pollsMax) throw reply;
+      await sleep(LOADING.pollMs);
+    }
+  } finally {
+    connection.close();
   }
 }

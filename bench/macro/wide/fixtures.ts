@@ -28,6 +28,7 @@ const stream = (key: string): Fixture => ({ each: `XADD ${key} <id> field <value
 /** By key. Rows that replace elements have fixtures of their own, so that `<member>` exists in all others. */
 const FIXTURES: Readonly<Record<string, Fixture>> = {
   '<key>': { each: 'SET <key> <value>', unit: 'keys' },
+  spares: { each: 'SET spare:<member> <value>' },
   text: text('text'),
   text2: text('text2'),
   expiring: { ...text('expiring'), once: 'SET expiring <text> EX <ttl>' },

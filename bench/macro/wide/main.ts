@@ -1,12 +1,17 @@
-// Every data command beside Valkey, at two sizes a hundred times apart. `--rows` takes the names of parts and the ids of
-// rows, in which `*` matches anything. Exits with 1 if a row fails on this build or on a peer.
+// Every data command beside Valkey, at two sizes a hundred times apart, and the other ways to use Kvorum.
+// `--rows` takes the names of parts and the ids of rows, in which `*` matches anything.
+// Exits with 1 if a row fails on this build or on a peer.
 
 import { randomInt } from 'node:crypto';
 import { argument, checkUsage, hasFlag, numberArgument } from '../../arguments.js';
 import { print } from '../output.js';
 import { chosenSystems, SYSTEM_OPTIONS } from '../peers/selection.js';
-import { valkey } from '../peers/systems.js';
-import { commands } from './commands.js';
+import { etcd, valkey } from '../peers/systems.js';
+import { bulk } from './bulk.js';
+import { cli } from './cli.js';
+import { cold } from './cold.js';
+import { commands, follower, merging } from './commands.js';
+import { http } from './http.js';
 import { SCALES, type Scale } from './inputs.js';
 import type { Part } from './part.js';
 import { figure, summaryOf, tableOf, type Result } from './report.js';
@@ -15,7 +20,7 @@ checkUsage(
   `[--rows append,z*store] [--list] [--sizes small,large] [--seed <number>] [--seconds 0.5] ${SYSTEM_OPTIONS}`,
 );
 
-const PARTS: readonly Part[] = [commands];
+const PARTS: readonly Part[] = [commands, follower, merging, cold, http, cli, bulk];
 const SEED = numberArgument('seed', randomInt(1, 2 ** 31));
 const SECONDS = numberArgument('seconds', 0.5);
 const PATTERNS = argument('rows')?.toLowerCase().split(',') ?? ['*'];
@@ -42,7 +47,7 @@ if (hasFlag('list')) {
 // An exit also ends the servers.
 for (const signal of ['SIGINT', 'SIGTERM']) process.once(signal, () => process.exit(1));
 
-const SYSTEMS = chosenSystems([valkey]);
+const SYSTEMS = chosenSystems([valkey, etcd]);
 const BUILDS = SYSTEMS.filter(({ protocol }) => protocol === 'kvorum').map(({ name }) => name);
 const results: Result[] = [];
 

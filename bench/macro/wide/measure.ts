@@ -1,7 +1,7 @@
 // The method of one cell: a warm-up that finds the depth, slices for the cost, and single operations for the stall.
 
 import { median } from '../output.js';
-import type { Usage, UsageMeter } from './usage.js';
+import { ownUs, type Usage, type UsageMeter } from './usage.js';
 
 /** Per operation. */
 export interface Cost extends Usage {
@@ -16,11 +16,13 @@ export interface Load {
   prepare?(): Promise<void>;
   /** Each `run` has a single operation. */
   readonly isSingle?: boolean;
+  /** The CPU time of this process counts too. */
+  readonly timesClient?: boolean;
   /** The cheapest request of another client. */
   probe?(): Promise<unknown>;
 }
 
-const DEPTH_MAX = 64;
+export const DEPTH_MAX = 64;
 /** Fewer operations are in flight if they would take more CPU time than this. */
 const FLIGHT_US = 100_000;
 const DEPTH_STEP = 8;
@@ -58,8 +60,13 @@ async function prepare(meter: UsageMeter, load: Load): Promise<void> {
 async function slice(meter: UsageMeter, load: Load, depth: number, ms: number): Promise<Usage> {
   await prepare(meter, load);
   let operations = 0;
-  const usage = await meter.during(async () => (operations = await load.run(depth, load.isSingle === true ? 0 : ms)));
-  return perOperation(usage, operations);
+  let clientUs = 0;
+  const usage = await meter.during(async () => {
+    const beforeUs = ownUs();
+    operations = await load.run(depth, load.isSingle === true ? 0 : ms);
+    if (load.timesClient === true) clientUs = ownUs() - beforeUs;
+  });
+  return perOperation({ ...usage, cpuUs: usage.cpuUs + clientUs }, operations);
 }
 
 /** The longest wait of another client during one operation. */

@@ -17,14 +17,15 @@ export interface Cell {
   readonly id: string;
   readonly size: number;
   readonly isFlat: boolean;
-  readonly system: SystemSpec;
+  readonly system: { readonly name: string; readonly protocol: string };
   /** A string is the reason why the row has failed. */
   readonly cost: Cost | string;
 }
 
 export interface Part {
   readonly name: string;
-  readonly peer: 'redis' | 'etcd';
+  /** The protocol of the system that runs beside Kvorum. */
+  readonly peer: 'redis' | 'etcd' | null;
   /** The ids of its rows. */
   readonly ids: readonly string[];
   /** Starts the systems, and measures these rows. */
@@ -50,10 +51,10 @@ export function timeOn({ protocol }: SystemSpec, ms: number): number {
 }
 
 /** Runs all systems side by side, so that they take each row within seconds of each other. */
-export function withSystems(
+export function withSystems<T>(
   [spec, ...rest]: readonly SystemSpec[],
-  use: (started: readonly Started[]) => Promise<void>,
-): Promise<void> {
+  use: (started: readonly Started[]) => Promise<T>,
+): Promise<T> {
   if (spec === undefined) return use([]);
   return withSystem(spec, (running, folder) =>
     withSystems(rest, (others) => use([{ spec, running, folder }, ...others])),

@@ -1,7 +1,7 @@
 import { Redis } from 'ioredis';
 import { CALLS } from '../../../src/commands/index.js';
 import type { SystemSpec } from '../peers/systems.js';
-import type { CommandRow } from './command-rows.js';
+import type { Operation } from './command-rows.js';
 import { Connection } from './connection.js';
 import { commandsToLoad, countCommandOf, fixturesIn, sizeOf } from './fixtures.js';
 import type { Inputs, Words } from './inputs.js';
@@ -10,7 +10,7 @@ import { repeat, type Load } from './measure.js';
 const CONNECTIONS = 8;
 const LOADING_PIPELINE = 1000;
 
-export function fixturesOf({ call, needs = '', refill = '' }: CommandRow): string[] {
+export function fixturesOf({ call, needs = '', refill = '' }: Operation): string[] {
   return fixturesIn(`${call} ${needs} ${refill}`);
 }
 
@@ -43,7 +43,7 @@ export class Session {
     for (const name of names) await this.#write([...commandsToLoad(name, this.#inputs)]);
   }
 
-  async loadOf(row: CommandRow): Promise<Load> {
+  async loadOf(row: Operation): Promise<Load> {
     const inputs = this.#inputs;
     const call = this.#spec.protocol === 'redis' ? (row.inValkey ?? row.call) : row.call;
     if (call.includes('<payload>')) inputs.payload = await this.#dump(row.needs ?? '');
@@ -68,7 +68,7 @@ export class Session {
   }
 
   /** Cleans up after a row, and throws if the row has changed the size of a fixture. */
-  async finish(row: CommandRow): Promise<void> {
+  async finish(row: Operation): Promise<void> {
     if (row.cleanUp !== undefined) await this.#write(this.#inputs.fill(row.cleanUp));
     // Otherwise the next row that stores a result would begin by freeing this one.
     if (row.call.split(' ').includes('out')) await this.#write([['DEL', 'out']]);

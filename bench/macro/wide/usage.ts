@@ -2,6 +2,7 @@
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { processorUs } from '../processes.js';
 
 /** The bytes are those of all system calls, on files and sockets. */
 export interface Usage {
@@ -13,6 +14,35 @@ export interface Usage {
 /** Servers are at rest once they use at most `share` of a core beyond their idle rate. */
 const REST = { pollMs: 5, share: 0.15, limitMs: 1000 } as const;
 const IDLE = { samples: 5, sampleMs: 200 } as const;
+
+function bytesOf(pids: readonly number[]): Omit<Usage, 'cpuUs'> {
+  const files = pids.map((pid) => readFileSync(`/proc/${pid}/io`, 'utf8'));
+  const sum = (field: RegExp): number => files.reduce((total, text) => total + Number(field.exec(text)?.[1]), 0);
+  return { readBytes: sum(/^rchar: (\d+)/m), writtenBytes: sum(/^wchar: (\d+)/m) };
+}
+
+/** `one`, and `other` multiplied by `factor`. */
+export function added(one: Usage, other: Usage, factor = 1): Usage {
+  return {
+    cpuUs: one.cpuUs + factor * other.cpuUs,
+    readBytes: one.readBytes + factor * other.readBytes,
+    writtenBytes: one.writtenBytes + factor * other.writtenBytes,
+  };
+}
+
+/** The CPU time of this process. */
+export function ownUs(): number {
+  const { system, user } = process.cpuUsage();
+  return user + system;
+}
+
+/** What the child processes use that end during `work`, to the nearest tick of 10 ms. */
+export async function ofChildren(work: () => Promise<unknown>): Promise<Usage> {
+  const read = (): Usage => ({ cpuUs: processorUs(process.pid) - ownUs(), ...bytesOf([process.pid]) });
+  const before = read();
+  await work();
+  return added(read(), before, -1);
+}
 
 export class UsageMeter {
   readonly #pids: readonly number[];
@@ -33,17 +63,13 @@ export class UsageMeter {
 
   /** Includes what the followers do after the last reply. */
   async during(work: () => Promise<unknown>): Promise<Usage> {
-    const [before, startMs] = [this.#read(), performance.now()];
+    const [before, startMs] = [this.total(), performance.now()];
     await work();
     await this.rest();
-    const after = this.#read();
-    const totalUs = after.cpuUs - before.cpuUs;
-    return {
-      // The idle rate is an estimate, which must not cancel a slice of one cheap operation.
-      cpuUs: Math.max(totalUs / 2, totalUs - this.#idleUsPerMs * (performance.now() - startMs)),
-      readBytes: after.readBytes - before.readBytes,
-      writtenBytes: after.writtenBytes - before.writtenBytes,
-    };
+    const used = added(this.total(), before, -1);
+    const idleUs = this.#idleUsPerMs * (performance.now() - startMs);
+    // The idle rate is an estimate, which must not cancel a slice of one cheap operation.
+    return { ...used, cpuUs: Math.max(used.cpuUs / 2, used.cpuUs - idleUs) };
   }
 
   async rest(): Promise<void> {
@@ -58,10 +84,9 @@ export class UsageMeter {
     return (this.#cpuUs() - beforeUs) / (performance.now() - startMs);
   }
 
-  #read(): Usage {
-    const files = this.#pids.map((pid) => readFileSync(`/proc/${pid}/io`, 'utf8'));
-    const sum = (field: RegExp): number => files.reduce((total, text) => total + Number(field.exec(text)?.[1]), 0);
-    return { cpuUs: this.#cpuUs(), readBytes: sum(/^rchar: (\d+)/m), writtenBytes: sum(/^wchar: (\d+)/m) };
+  /** Since the processes started. */
+  total(): Usage {
+    return { cpuUs: this.#cpuUs(), ...bytesOf(this.#pids) };
   }
 
   #cpuUs(): number {
