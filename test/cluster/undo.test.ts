@@ -178,10 +178,14 @@ t.test('undo and archive changes', async (t) => {
     t.matchStrict(await undo(since, '--by', 'nobody'), { exit: 2, stderr: /No write matches/ });
     t.matchStrict(await undo('1 hour ago'), { exit: 6, stderr: /lacks the writes of default/ });
     t.matchStrict(await undo(since, '--keyspace', 'typo'), { stderr: /has no keyspace typo/ });
+    await good.set('archived', '1');
+    const end = await site.untilArchived();
     site.archiver.signal('SIGTERM');
     await site.archiver.ended();
     await good.set('unarchived', '1');
     t.matchStrict(await undo(since), { stderr: /no archiver runs/ });
-    t.equal(await good.get('unarchived'), '1');
+    // A stopped archive may be that of a clone.
+    t.matchStrict(await undo(since, '--until', end), { stderr: /no archiver runs/ });
+    t.strictSame(await good.mget('archived', 'unarchived'), ['1', '1']);
   });
 });

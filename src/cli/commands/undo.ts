@@ -40,9 +40,7 @@ async function run(address: string, flags: UndoFlags, command: Command): Promise
   command.setOptionValue('clientName', 'kvorum-undo');
   using client = clientOf(command, REQUEST_MS);
   const options = { cluster: httpTarget(client), isDryRun, random: randomId, onKey: printer.onKey, warn: printer.warn };
-  const undone = await withOpenArchive(address, progress, (open) =>
-    undo(selection, { ...open, ...options, checksOwner: true }),
-  );
+  const undone = await withOpenArchive(address, progress, (open) => undo(selection, { ...open, ...options }));
   const { untilMs, ...counts } = undone;
   printer.end(
     { dry_run: isDryRun, since: utcText(selection.sinceMs), until: utcText(untilMs), ...counts },

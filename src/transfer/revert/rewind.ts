@@ -71,7 +71,7 @@ export async function rewind(request: RewindRequest, options: RewindOptions): Pr
   const dropped = keyspaces.filter((name) => !existing.includes(name));
   const followed = keyspaces.filter((name) => !isDryRun || !dropped.includes(name));
   await tail.reach(catalog.completeMs, keyspaces, cluster, options);
-  if (options.checksOwner === true) await tail.checkOwner(keyspaces, cluster, options);
+  await tail.checkOwner(keyspaces, cluster, options);
   const past = await replayChains(chains, atMs, {
     ...options,
     target: tail.target,

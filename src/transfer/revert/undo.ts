@@ -26,8 +26,6 @@ export interface RevertOptions extends Timing, Pick<FollowerOptions, 'onProgress
   readonly tail: ArchiveTail;
   readonly cluster: RevertTarget;
   readonly isDryRun: boolean;
-  /** Whether to rule out the archive of a clone, which takes a further wait for the archiver. */
-  readonly checksOwner?: boolean;
   /** Returns a random integer below 2^48. */
   readonly random: () => number;
   /** Gets each key that is kept, and in a dry run each key that would change. The command waits for a returned promise. */
@@ -75,14 +73,8 @@ export async function undo(selection: Selection, options: RevertOptions): Promis
       'usage',
       `--since is after ${untilMs === nowMs ? "the cluster's time, " : ''}${utcText(untilMs)}`,
     );
-  // Conditions on revisions make up for an archive that lacks later writes, but not for one that lacks selected ones.
-  try {
-    await tail.reach(nowMs, selection.keyspaces, cluster, options);
-    if (options.checksOwner === true) await tail.checkOwner(selection.keyspaces, cluster, options);
-  } catch (error) {
-    if (!isBehind(error) || tail.reachOf(selection.keyspaces) < untilMs) throw error;
-    warn(`${error.message}. Later writes are found only by their revisions.`);
-  }
+  await tail.reach(nowMs, selection.keyspaces, cluster, options);
+  await tail.checkOwner(selection.keyspaces, cluster, options);
   const keyspaces = keyspacesSince(tail, selection.keyspaces, sinceMs);
   checkWhole(tail, keyspaces, sinceMs, untilMs);
   const ledger = new UndoLedger(new ScratchMap(scratch.newStore()));

@@ -43,8 +43,5 @@ export async function rewindCluster(
       else await createKeyspace(client, name, { ...given, ...(database !== undefined && { database }) }, options.warn);
     }
   };
-  return await rewind(
-    { ...request, choices },
-    { ...open, ...options, cluster, create, random: randomId, checksOwner: true },
-  );
+  return await rewind({ ...request, choices }, { ...open, ...options, cluster, create, random: randomId });
 }
