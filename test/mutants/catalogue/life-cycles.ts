@@ -71,7 +71,7 @@ export const LIFE_CYCLE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'recover-guesses-engine',
-    title: 'kvorum recover takes a semisync partition without entries for one of Raft',
+    title: 'kvorum recover takes a semisync partition without a checkpoint for one of Raft',
     rule: 'none',
     test: 'test/unit/replica/control/offline/placed-survivor.test.ts',
     edits: [edit('replica/control/offline/recover', ' && !isSemisync', '')],

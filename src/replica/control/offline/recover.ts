@@ -116,7 +116,7 @@ export function planRecovery(stopped: StoppedDirectory): readonly GroupPlan[] {
   const planOf = (group: StoppedGroup): GroupPlan => {
     const record = records.find(({ config }) => config.name === group.keyspace);
     const own = record !== undefined && isGroupOf(record, group.group) ? record : undefined;
-    // Until its first entry, the log of a placed semisync partition looks like one of Raft.
+    // Until its first checkpoint or quorum entry, the log of a placed semisync partition looks like one of Raft.
     const isSemisync = own?.config.engine === 'semisync';
     const isInTransit = own?.assignment?.[parseGroupId(group.group).partition]?.includes(stopped.self) === false;
     if (group.engine === 'raft' && !isSemisync) return planRaft(stopped, group, isInTransit);

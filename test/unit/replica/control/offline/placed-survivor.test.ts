@@ -1,4 +1,5 @@
 /** `kvorum recover` on a survivor whose placed partition is between two steps. */
+import { cpSync, lstatSync, renameSync, rmSync } from 'node:fs';
 import t from 'tap';
 import { assertDefined } from '../../../../../src/base/assert.js';
 import { StoppedDirectory } from '../../../../../src/replica/control/offline/directory.js';
@@ -57,30 +58,28 @@ for (const [engine, isRemoved] of [
   );
 }
 
-t.test('a semisync partition that has a promise and no entry stays semisync', async (t) => {
+t.test('a semisync partition without a checkpoint or a change of its quorum stays semisync', async (t) => {
   const prototype = SemisyncMember.prototype as unknown as { onEngineMessage: (message: { type: string }) => void };
   const { onEngineMessage } = prototype;
   prototype.onEngineMessage = function (message) {
-    if (message.type !== 'appendRequest') onEngineMessage.call(this, message);
+    const hasFirstEntry = (this as unknown as SemisyncMember).logEnd.index > 0;
+    if (message.type !== 'appendRequest' || !hasFirstEntry) onEngineMessage.call(this, message);
   };
   t.teardown(() => void Object.assign(prototype, { onEngineMessage }));
   const cluster = await VirtualCluster.start(t, { dir: testDirectory(t), mayFail: true, topology: { replicas: 4 } });
   await cluster.ready();
-  const options = { engine: 'semisync', replicationFactor: 3 };
-  void controlOf(cluster, 'n1')
-    .system.create('placed', options)
-    .catch(() => undefined);
-  await cluster.sleep(2000);
-  const leader = cluster.running.find(({ replica }) => replica.semisyncMembers[0]?.isLeader === true);
-  await cluster.stop(assertDefined(leader, 'the partition has a leader').id);
-  await cluster.sleep(5000);
-  const { id } = assertDefined(
-    cluster.running.find(({ replica }) => replica.semisyncMembers[0]?.logEnd.index === 0),
-    'a holder has no entry',
-  );
-  await cluster.stopAll();
+  const { system } = controlOf(cluster, 'n1');
+  void system.create('placed', { engine: 'semisync', replicationFactor: 3 }).catch(() => undefined);
+  await cluster.sleep(1000);
+  const holder = cluster.running.find(({ replica }) => replica.semisyncMembers[0]?.logEnd.index === 1);
+  const { id } = assertDefined(holder, 'the partition has a holder');
+  const dir = cluster.dirOf(id);
+  cpSync(dir, `${dir}.crashed`, { recursive: true, filter: (path) => !lstatSync(path).isSocket() });
+  await cluster.stopAll(); // Writes checkpoints.
+  rmSync(dir, { recursive: true });
+  renameSync(`${dir}.crashed`, dir);
 
-  const stopped = await StoppedDirectory.open(cluster.dirOf(id));
+  const stopped = await StoppedDirectory.open(dir);
   const plans = planRecovery(stopped);
   await recoverAlone(stopped, plans, 'ab'.repeat(16));
   await stopped.close();
