@@ -1,5 +1,4 @@
 /** The commands that treat a string as an array of bits. Bit 0 is the most significant bit of the first byte. */
-import { Buffer } from 'node:buffer';
 import { addNew, SegmentedMap } from '../base/segmented-map.js';
 import { identityHeapBytes } from '../kv/collections/member-identity.js';
 import { HEAP, STRIDE_BYTES } from '../kv/collections/meter.js';
@@ -37,8 +36,6 @@ const SETBIT_EVENT = stringEvent('setbit');
 /** Bytes that one work unit scans in BITCOUNT and BITPOS, and combines in BITOP. */
 const SCANNED_BYTES_PER_UNIT = 4;
 const COMBINED_BYTES_PER_UNIT = 16;
-/** The stride of BITPOS, which searches only the last one byte by byte. */
-const SEARCHED_BYTES = 8192;
 /** Work units for the views through which BITOP reads an operand. */
 const OPERAND_WORK = 200;
 /** Work units for a subcommand of BITFIELD, which computes with bigints. */
@@ -187,17 +184,12 @@ const bitcount: Run = (tx, args) => {
   return range === null ? 0 : countOnes(tx, value, range[0] * unit, range[1] * unit + unit - 1);
 };
 
-/** For each bit, bytes that lack it. A native comparison with them passes over a stride at once. */
-const RUN_WITHOUT = [Buffer.alloc(SEARCHED_BYTES + 1, 0xff), Buffer.alloc(SEARCHED_BYTES + 1)] as const;
-
 /** The position of the first bit equal to `bit` in the inclusive range `first`..`last`, or -1. */
 function findBit(tx: Transaction, value: Uint8Array, bit: 0 | 1, first: number, last: number): number {
   chargeScan(tx, first, last);
-  for (let start = first; start <= last; start += 8 * SEARCHED_BYTES) {
-    const stop = Math.min(start + 8 * SEARCHED_BYTES - 1, last);
+  for (let start = first; start <= last; start += 8 * STRIDE_BYTES) {
+    const stop = Math.min(start + 8 * STRIDE_BYTES - 1, last);
     tx.budget.chargeLocal((stop - start) / 8 / SCANNED_BYTES_PER_UNIT);
-    const bytes = value.subarray(start >> 3, (stop >> 3) + 1);
-    if (Buffer.compare(bytes, RUN_WITHOUT[bit].subarray(0, bytes.length)) === 0) continue;
     const found = firstBitIn(value, bit, start, stop);
     if (found >= 0) return found;
   }
@@ -206,7 +198,11 @@ function findBit(tx: Transaction, value: Uint8Array, bit: 0 | 1, first: number, 
 
 function firstBitIn(value: Uint8Array, bit: 0 | 1, first: number, last: number): number {
   const skipped = bit === 1 ? 0 : 0xff;
+  const words = new DataView(value.buffer, value.byteOffset, value.length);
+  const skippedWord = bit === 1 ? 0 : -1;
   for (let at = first; at <= last; at++) {
+    // The word holds the bit `at`, and perhaps earlier ones. The bound leaves a byte after it.
+    while (at + 32 <= last && words.getInt32(at >> 3) === skippedWord) at = (at & ~7) + 32;
     const byte = value[at >> 3] as number;
     if (byte === skipped) at |= 7;
     else if (((byte >> (7 - (at & 7))) & 1) === bit) return at;
