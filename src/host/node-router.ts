@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import type { AccessControl } from '../access/access-control.js';
 import { Quota } from '../access/quota.js';
 import type { User } from '../access/users.js';
+import { nextTurn } from '../base/timers.js';
 import { parseGroupId, type GroupId, type ReplicaId } from '../base/brand.js';
 import { archiveViews } from '../api/archive-status.js';
 import { assertDefined } from '../base/assert.js';
@@ -29,7 +30,7 @@ import { linkClientOrders } from './client-orders.js';
 import type { DatabaseSummary } from './messages.js';
 import { groupChecks, keyspaceCheck, partitionChecks, repairChecks, type ReadinessSources } from './readiness.js';
 import { ReplicaAccess } from './replica-access.js';
-import { askIdleSeconds } from '../replica/routing/forwarding/idle-times.js';
+import { IdleTimes } from '../replica/routing/forwarding/idle-times.js';
 import { withBound } from '../replica/accounts/alterations.js';
 
 /** For how long a replica without a system group counts as archived after the request of an archiver. */
@@ -80,6 +81,7 @@ export class NodeRouter implements Router {
   readonly health: Replica['health'];
   /** Set once the replica refuses new requests during shutdown. */
   draining = false;
+  #idleTimes: IdleTimes | null = null;
   readonly #options: NodeRouterOptions;
   /** The time of the last request of an archiver; 0 if there was none. */
   #archiverMs = 0;
@@ -285,8 +287,9 @@ export class NodeRouter implements Router {
 
   async peerIdleSeconds(keyspace: string, hash: number): Promise<number> {
     const { forwarding } = this.#options.replica;
-    const peers = this.links().flatMap(({ connected, peer }) => (connected ? peer : []));
-    return forwarding === null ? Infinity : await askIdleSeconds(forwarding.forwarder, peers, keyspace, hash);
+    if (forwarding === null) return Infinity;
+    const peers = (): ReplicaId[] => this.links().flatMap(({ connected, peer }) => (connected ? peer : []));
+    return (this.#idleTimes ??= new IdleTimes(forwarding.forwarder, peers, nextTurn)).ask(keyspace, hash);
   }
 
   /** The groups of all partitions of all keyspaces. */

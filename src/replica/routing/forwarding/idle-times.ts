@@ -10,35 +10,77 @@ import type { AttemptOutcome } from './attempts.js';
 import type { Forwarder } from './forwarder.js';
 import { encodeRequest, NO_GROUP } from './request.js';
 
-/** The arguments of this call are the keyspace's name, and the `useHashOf` the key in decimal. */
+/** The arguments of this call are the keyspace's name, and the `useHashOf` each key in decimal. */
 export const IDLE_TIME_CALL = 'idle-time';
 /** A hung peer delays OBJECT IDLETIME by this long. */
 const TIMEOUT_MS = 1000;
+const HASHES_MAX = 256;
+
+type Asker = Pick<Forwarder, 'askOne'>;
 
 /** The seconds since this replica's clients have used a key; undefined if the replica does not know the keyspace. */
 export type IdleSeconds = (keyspace: string, hash: number) => number | undefined;
 
 export function answerIdleTime({ args }: CallRequest, idleSeconds: IdleSeconds | undefined): CommandResult {
-  const seconds = args.length === 2 ? idleSeconds?.(stringOf(args[0]), Number(stringOf(args[1]))) : undefined;
-  return { revision: 0 as Revision, operations: [], error: null, duplicate: false, replies: [seconds ?? null] };
+  const keyspace = stringOf(args[0]);
+  const replies = args.slice(1, 1 + HASHES_MAX).map((hash) => idleSeconds?.(keyspace, Number(stringOf(hash))) ?? null);
+  return { revision: 0 as Revision, operations: [], error: null, duplicate: false, replies };
 }
 
-function secondsIn(outcome: AttemptOutcome): number {
-  const reply = typeof outcome !== 'string' && outcome.kind === 'result' ? outcome.result.replies?.[0] : null;
-  return typeof reply === 'number' ? reply : Infinity;
-}
-
-/** Resolves to the shortest idle time that a peer reports, or to Infinity if none reports one. */
-export async function askIdleSeconds(
-  forwarder: Pick<Forwarder, 'askOne'>,
-  peers: readonly ReplicaId[],
+/** Resolves to a peer's idle time for each hash, or to Infinity where it reports none. */
+async function askPeer(
+  forwarder: Asker,
+  peer: ReplicaId,
   keyspace: string,
-  hash: number,
-): Promise<number> {
-  const call = { name: IDLE_TIME_CALL, args: [keyspace, String(hash)].map(latin1ToBytes) };
+  hashes: readonly number[],
+): Promise<number[]> {
+  const call = { name: IDLE_TIME_CALL, args: [keyspace, ...hashes.map(String)].map(latin1ToBytes) };
   const body = encodeRequest({ kind: 'read', consistency: 'stale', options: { call } });
-  const outcomes = await Promise.all(
-    peers.map((peer) => new Promise<AttemptOutcome>((end) => forwarder.askOne(NO_GROUP, peer, body, end, TIMEOUT_MS))),
-  );
-  return Math.min(...outcomes.map(secondsIn));
+  const outcome = await new Promise<AttemptOutcome>((end) => forwarder.askOne(NO_GROUP, peer, body, end, TIMEOUT_MS));
+  const replies = typeof outcome !== 'string' && outcome.kind === 'result' ? outcome.result.replies : undefined;
+  // Release 0.9 answers several hashes with one null.
+  if (replies?.length === 1 && hashes.length > 1)
+    return (await Promise.all(hashes.map((hash) => askPeer(forwarder, peer, keyspace, [hash])))).flat();
+  return hashes.map((_, at) => {
+    const reply = replies?.[at];
+    return typeof reply === 'number' ? reply : Infinity;
+  });
+}
+
+interface Question {
+  readonly hashes: number[];
+  /** The answers of each peer, in the order of `hashes`. */
+  readonly answers: Promise<readonly (readonly number[])[]>;
+}
+
+/** Asks each peer once for all clients of a turn, since a round trip costs ten times as much as the command. */
+export class IdleTimes {
+  readonly #forwarder: Asker;
+  readonly #peers: () => readonly ReplicaId[];
+  readonly #nextTurn: () => Promise<void>;
+  /** The questions that have not been sent, by keyspace. */
+  readonly #open = new Map<string, Question>();
+
+  constructor(forwarder: Asker, peers: () => readonly ReplicaId[], nextTurn: () => Promise<void>) {
+    this.#forwarder = forwarder;
+    this.#peers = peers;
+    this.#nextTurn = nextTurn;
+  }
+
+  /** Resolves to the shortest idle time that a peer reports, or to Infinity if none reports one. */
+  async ask(keyspace: string, hash: number): Promise<number> {
+    let question = this.#open.get(keyspace);
+    if (question === undefined || question.hashes.length === HASHES_MAX) {
+      const hashes: number[] = [];
+      this.#open.set(keyspace, (question = { hashes, answers: this.#send(keyspace, hashes) }));
+    }
+    const at = question.hashes.push(hash) - 1;
+    return Math.min(...(await question.answers).map((seconds) => seconds[at] as number));
+  }
+
+  async #send(keyspace: string, hashes: readonly number[]): Promise<number[][]> {
+    await this.#nextTurn();
+    if (this.#open.get(keyspace)?.hashes === hashes) this.#open.delete(keyspace);
+    return Promise.all(this.#peers().map((peer) => askPeer(this.#forwarder, peer, keyspace, hashes)));
+  }
 }
