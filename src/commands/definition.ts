@@ -22,7 +22,7 @@ export type Arguments = readonly Uint8Array[];
 export type Run = (tx: Transaction, args: Arguments) => Reply;
 
 /** Runs a range read whose arity has been checked. */
-export type ReadRange = (tx: Transaction, args: Arguments) => RangeReply | ErrorReply;
+export type ReadRange = (tx: Transaction, args: Arguments) => RangeReply | Reply;
 
 /** The keyspace, as seen by the replica that received a request. */
 export interface OperationContext {

@@ -1,4 +1,4 @@
-import type { ByteSource, ElementSink } from '../kv/collections/element-sink.js';
+import type { ByteSource, NestedSink } from '../kv/collections/element-sink.js';
 import { CommandAborted } from '../kv/containment.js';
 import type { Budget } from './budget.js';
 import { REPLY_TOO_LARGE, ReplyRoom } from './reply-limit.js';
@@ -14,15 +14,17 @@ const PART_WORK = 40;
  * leave those records unchanged. It has the size limits of the Reply for which it stands, because a replica that has
  * forwarded the read decodes it as one.
  */
-export class RangeReply implements ElementSink {
+export class RangeReply implements NestedSink {
   readonly shape: RangeShape;
-  /** The source of each string, or the score. */
-  readonly parts: (ByteSource | number)[] = [];
-  /** The start and the end of each part in its source. */
+  /** The source of each string, or the score; null begins a list within a reply of the shape `list`. */
+  readonly parts: (ByteSource | number | null)[] = [];
+  /** The start and the end of each part in its source; for a list, 0 and its length. */
   readonly bounds: number[] = [];
   readonly #hasPairs: boolean;
   readonly #budget: Budget;
   readonly #room = new ReplyRoom();
+  /** The number of parts that are elements of inner lists. */
+  #nested = 0;
 
   constructor(shape: RangeShape, budget: Budget) {
     this.shape = shape;
@@ -33,7 +35,7 @@ export class RangeReply implements ElementSink {
 
   /** The number of elements or pairs. */
   get length(): number {
-    return this.#hasPairs ? this.parts.length / 2 : this.parts.length;
+    return this.#hasPairs ? this.parts.length / 2 : this.parts.length - this.#nested;
   }
 
   bytes(source: ByteSource, start: number, end: number): void {
@@ -45,7 +47,12 @@ export class RangeReply implements ElementSink {
     this.#add(score, 0, 0, this.#room.takeDouble());
   }
 
-  #add(part: ByteSource | number, start: number, end: number, fits: boolean): void {
+  list(length: number): void {
+    this.#nested += length;
+    this.#add(null, 0, length, length === 2 ? this.#room.takePair() : this.#room.takeObject(0));
+  }
+
+  #add(part: ByteSource | number | null, start: number, end: number, fits: boolean): void {
     if (!fits) throw new CommandAborted(REPLY_TOO_LARGE.error);
     this.#budget.chargeLocal(PART_WORK);
     this.parts.push(part);

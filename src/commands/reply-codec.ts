@@ -54,7 +54,8 @@ function writeRange(writer: ByteWriter, { bounds, length, parts, shape }: RangeR
   parts.forEach((part, at) => {
     const start = bounds[2 * at] as number;
     const end = bounds[2 * at + 1] as number;
-    if (typeof part === 'number') writeNumber(writer, KIND.double, part);
+    if (part === null) writer.head(KIND.list, end);
+    else if (typeof part === 'number') writeNumber(writer, KIND.double, part);
     else if (typeof part === 'string') writeText(writer, KIND.bytes, latin1ToBytes(part.slice(start, end)));
     else writeText(writer, KIND.bytes, part, start, end);
   });

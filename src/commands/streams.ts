@@ -22,6 +22,7 @@ import {
   wrongArity,
   type ErrorReply,
 } from './replies.js';
+import { RangeReply } from './range-reply.js';
 import { ReplyRoom } from './reply-limit.js';
 import { DELETION_COMMANDS, isReferencePolicy, REFERENCE_POLICY } from './stream-deletions.js';
 import { XINFO } from './stream-info.js';
@@ -38,6 +39,7 @@ import {
   type IdPattern,
 } from './stream-values.js';
 import { block, integer, key, multiple, oneOf, optional, stored, string, word, type Argument } from './syntax.js';
+import type { Reply, Transaction } from './types.js';
 import { streamEvent } from './values.js';
 
 const TRIMMED = streamEvent('xtrim');
@@ -231,7 +233,23 @@ const xsetid: Run = (tx, args) => {
   return OK;
 };
 
-function range(reverse: boolean): Run {
+type ReadEntries<T> = (tx: Transaction, stream: Stream, interval: [StreamId, StreamId], count: number) => T;
+
+/** Both forms of XRANGE or XREVRANGE. */
+function range(reverse: boolean): Pick<Definition, 'readRange'> & { readonly run: Run } {
+  return {
+    run: ranging(reverse, (tx, stream, interval, count) =>
+      listEntries(stream.entries(...interval, reverse), count, new ReplyRoom(tx)),
+    ),
+    readRange: ranging(reverse, (tx, stream, interval, count) => {
+      const reply = new RangeReply('list', tx.budget);
+      stream.emit(reply, ...interval, reverse, count);
+      return reply;
+    }),
+  };
+}
+
+function ranging<T>(reverse: boolean, read: ReadEntries<T>): (tx: Transaction, args: Arguments) => T | Reply {
   return (tx, args) => {
     const interval = reverse ? intervalOf(args[2], args[1]) : intervalOf(args[1], args[2]);
     if (isError(interval)) return interval;
@@ -243,7 +261,7 @@ function range(reverse: boolean): Run {
     }
     const stream = openStream(tx, args[0]);
     if (stream === null) return [];
-    return count === 0 ? NULL_ARRAY : listEntries(stream.entries(...interval, reverse), count, new ReplyRoom(tx));
+    return count === 0 ? NULL_ARRAY : read(tx, stream, interval, count);
   };
 }
 
@@ -325,7 +343,7 @@ export const STREAM_COMMANDS = defineCommands('stream', [
     flags: ['readonly'],
     arguments: [key('RO access'), string('start'), string('end'), COUNT],
     work: 'value',
-    run: range(false),
+    ...range(false),
   },
   {
     name: 'xrevrange',
@@ -334,7 +352,7 @@ export const STREAM_COMMANDS = defineCommands('stream', [
     flags: ['readonly'],
     arguments: [key('RO access'), string('end'), string('start'), COUNT],
     work: 'value',
-    run: range(true),
+    ...range(true),
   },
   ...DELETION_COMMANDS,
   ...READ_COMMANDS,

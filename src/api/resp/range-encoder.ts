@@ -8,6 +8,7 @@ import { formatShortest } from '../../lua/numbers.js';
 const CRLF = 0x0d0a;
 const ZERO = 0x30;
 const BULK = 0x24;
+const LIST = 0x2a;
 const DOUBLE = 0x2c;
 /** `*2\r\n` */
 const PAIR = 0x2a32_0d0a;
@@ -85,6 +86,12 @@ function copyLine(at: number, from: number, length: number): number {
   return at + length + 2;
 }
 
+function writeListHeader(at: number, length: number): number {
+  const end = writeHeader(at, length);
+  scratch[at] = LIST;
+  return end;
+}
+
 /** Encodes parts from `first` on, until the buffer is full or a string bypasses it. Returns the index of the next part. */
 function encodeStep(out: Output, { bounds, parts }: RangeReply, first: number, isTyped: boolean): number {
   let windowed: Uint8Array = scratch;
@@ -99,7 +106,8 @@ function encodeStep(out: Output, { bounds, parts }: RangeReply, first: number, i
       words.setInt32(at, PAIR);
       at += 4;
     }
-    if (typeof part === 'number') at = writeScore(at, part, isTyped);
+    if (part === null) at = writeListHeader(at, end);
+    else if (typeof part === 'number') at = writeScore(at, part, isTyped);
     else if (typeof part === 'string') at = writeLine(writeHeader(at, end - start), part, start, end);
     else if (end - start > STRING_BYTES_MAX) {
       out.raw(scratch.subarray(OUTPUT_AT, at));

@@ -301,7 +301,7 @@ export class ReplyWriter {
     const isTyped = shape === 'pairs' && this.version === 3;
     if (shape === 'map') this.map(length);
     else if (shape === 'set') this.set(length);
-    else this.array(isTyped ? length : parts.length);
+    else this.array(isTyped || shape === 'list' ? length : parts.length);
     encodeParts(this, reply, isTyped);
   }
 }

@@ -7,6 +7,12 @@ export interface ElementSink {
   score(score: number): void;
 }
 
+/** Receives elements that are lists themselves. */
+export interface NestedSink extends ElementSink {
+  /** Begins a list of the next `length` strings or lists. */
+  list(length: number): void;
+}
+
 /** A sub-key or a member, and its value, as spans of stored bytes. */
 export interface PairSpans {
   key: ByteSource;

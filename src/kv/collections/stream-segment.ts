@@ -14,6 +14,7 @@
 import { readVarint, varintSize, writeVarint } from '../../../native-like/bytes/index.js';
 import { copyBytes } from '../byte-writer.js';
 import { parseInt64 } from '../integer.js';
+import type { NestedSink } from './element-sink.js';
 import { allocateRecord } from './record-slabs.js';
 import { ID_BYTES, readId, readUint32, signedDifference, writeId, writeUint32, type StreamId } from './stream-id.js';
 
@@ -132,6 +133,26 @@ export class Segment {
     if (count === 0) for (const name of this.#readNames()) fields.push(name, readString(bytes, cursor));
     for (let left = 2 * count; left > 0; left--) fields.push(readString(bytes, cursor));
     return { id: this.idAt(index), fields };
+  }
+
+  /** Passes an entry to `sink` as a list of its id and its fields. */
+  emit(index: number, sink: NestedSink): void {
+    const { bytes } = this;
+    const { ms, seq } = this.idAt(index);
+    const id = `${ms}-${seq}`;
+    sink.list(2);
+    sink.bytes(id, 0, id.length);
+    const values = { at: this.#offsetOf(index) + ID_BYTES };
+    readVarint(bytes, values);
+    const ownCount = readVarint(bytes, values);
+    const names = ownCount === 0 ? { at: NAMES_AT } : values;
+    const count = ownCount === 0 ? readVarint(bytes, names) : ownCount;
+    sink.list(2 * count);
+    for (let at = 0; at < 2 * count; at++) {
+      const cursor = at % 2 === 0 ? names : values;
+      const length = skipString(bytes, cursor);
+      sink.bytes(bytes, cursor.at - length, cursor.at);
+    }
   }
 
   #readNames(): readonly Uint8Array[] {

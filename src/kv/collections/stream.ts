@@ -15,6 +15,7 @@ import { assert, assertDefined } from '../../base/assert.js';
 import { REDIS_7_4_LEVEL } from '../feature-level.js';
 import type { Collection, SubKey } from './collection.js';
 import { CountedTree } from './counted-tree.js';
+import type { NestedSink } from './element-sink.js';
 import { ConsumerGroups, numberedKey, type GroupPosition } from './stream-groups.js';
 import {
   ID_BYTES,
@@ -191,6 +192,23 @@ export class Stream {
 
   /** Reads the entries with ids from `start` to `end`, both included, one segment at a time. */
   *entries(start = MIN_ID, end = MAX_ID, reverse = false): Generator<StreamEntry, void, undefined> {
+    for (const { from, segment, to } of this.#spans(start, end, reverse))
+      for (let at = 0; at < to - from; at++) yield this.#decode(segment, reverse ? to - 1 - at : from + at);
+  }
+
+  /** Passes the first `count` of `entries` to `sink`. The count is at least 1. */
+  emit(sink: NestedSink, start: StreamId, end: StreamId, reverse: boolean, count: number): void {
+    let left = count;
+    for (const { from, segment, to } of this.#spans(start, end, reverse)) {
+      for (let at = 0; at < to - from; at++) {
+        segment.emit(reverse ? to - 1 - at : from + at, sink);
+        if (--left === 0) return;
+      }
+    }
+  }
+
+  /** The segments of an interval, each with the indexes [from, to) of its entries in it. */
+  *#spans(start: StreamId, end: StreamId, reverse: boolean): Generator<{ segment: Segment; from: number; to: number }> {
     if (this.length === 0 || compareIds(start, end) > 0 || compareIds(start, this.lastId) > 0) return;
     const first = Math.max(0, this.#positionOf(start));
     const last = this.#positionOf(end);
@@ -199,7 +217,7 @@ export class Stream {
       const segment = this.#segmentAt(position);
       const from = position === first ? segment.rank((id) => compareIds(id, start) < 0) : 0;
       const to = position === last ? segment.rank((id) => compareIds(id, end) <= 0) : segment.length;
-      for (let at = 0; at < to - from; at++) yield this.#decode(segment, reverse ? to - 1 - at : from + at);
+      yield { segment, from, to };
     }
   }
 

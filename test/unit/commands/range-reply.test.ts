@@ -20,7 +20,10 @@ const READS =
   lrange l 3 -4; lrange l 5 2; lrange l x 1; lrange l; zrange z 0 -1 withscores; zrange z 5 2 withscores; zrange z 1 2 x;
   zrange z 9 -9 byscore rev limit 2 70; zrevrange z 1 -2 withscores; zrangebyscore z (0 inf withscores;
   zrevrangebyscore z inf -inf; zrangebylex z - +; zrevrangebylex z + - limit 1 5; hgetall l; smembers z; lrange h 0 1;
-  hgetall none; smembers none; lrange none 0 1; zrange none 0 1 withscores`.split(/;\s+/);
+  xrange x - +; xrevrange x + -; xrange x 3 300 count 150; xrevrange x 390 (2-1 count 7; xrange x - + count 0; xrange x 9 2;
+  xrange x a +; xrange l - +; xrange none - +; hgetall none; smembers none; lrange none 0 1; zrange none 0 1 withscores`.split(
+    /;\s+/,
+  );
 
 function callOf(line: string) {
   const [name = '', ...args] = line.split(' ');
@@ -79,10 +82,14 @@ t.test('a range encodes like the reply of `run`, also after later writes', async
       `sadd integers ${words(size, (at) => String((at % 2 === 0 ? 1 : -1) * ((at * 7919) % 5003)))}`,
       `rpush l ${words(size, member)}`,
       `zadd z ${words(size, (at) => `${score(at)} ${member(at)}`)}`,
+      ...Array.from({ length: Math.min(size, 400) }, (_, at) => {
+        const pairs = at % 5 === 4 ? words(2 + 2 * (at % 7), member) : `name ${member(at)}`;
+        return `xadd x ${at + 1}-${at === 9 ? 2n ** 64n - 1n : 1} ${pairs}`;
+      }),
     );
     const change = (name: string): void => {
       write(`hdel h ${name}`, `hset h ${name} new`, `srem s ${name}`, `zincrby z 0.5 ${name}`, 'lpop l 2', 'rpop l');
-      write('lpush l first', 'rpush l last', `zadd z 3 new${name}`);
+      write('lpush l first', 'rpush l last', `zadd z 3 new${name}`, `xadd x * ${name} v`, 'xdel x 5-1');
     };
     change(member(6));
     for (const name of size > 400 ? [member(7)] : [member(7), member(8)]) {
