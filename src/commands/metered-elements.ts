@@ -1,5 +1,6 @@
 import { InvariantViolation } from '../base/assert.js';
 import { pinHiddenClass } from '../base/hidden-class.js';
+import type { Seats } from '../base/seats.js';
 import { SmallMap } from '../base/small-map.js';
 import type { RecordRange, SubRecord } from '../kv/collections/collection.js';
 import type { DirectWrites } from '../kv/collections/direct-writes.js';
@@ -94,6 +95,11 @@ export class MeteredElements implements ElementAccess {
     return page?.items ?? this.below.scan({ ...range, onRecord, onSkipped }, this.above(start));
   }
 
+  seats(start: string, end: string): Seats<SubRecord> | null {
+    this.budget.chargeLocal(WORK.elementScan);
+    return this.below.seats?.(start, end) ?? null;
+  }
+
   set(_key: string, _value: Uint8Array | null): void {
     throw new InvariantViolation('a call that reads changes nothing');
   }
@@ -146,6 +152,11 @@ export class StagedElements extends MeteredElements {
     return [
       (this.#indexed ??= new Overlay(false, this.#changes, () => this.budget.chargeLocal(SURCHARGE.indexedChange))),
     ];
+  }
+
+  /** Every replica may run the request, and must draw the same elements. */
+  override seats(): null {
+    return null;
   }
 
   override set(key: string, value: Uint8Array | null): void {

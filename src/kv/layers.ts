@@ -1,8 +1,9 @@
 import { KeyProbe } from '../../native-like/key-table/index.js';
 import { assert } from '../base/assert.js';
+import { joinSeats, mapSeats, type Seats } from '../base/seats.js';
 import { ByteWriter } from './byte-writer.js';
 import { CachedWhole, type Cache } from './cache.js';
-import type { Span } from './key-cursor.js';
+import { lowerBound, type Span } from './key-cursor.js';
 import { BaseCursor, LayerCursor, memtableChanges, overlayChanges } from './layer-cursor.js';
 import type { Memtable } from './memtable.js';
 import type { Overlay } from './overlay.js';
@@ -229,6 +230,47 @@ export class Layers<T, M extends Memtable<T> = Memtable<T>> {
     else if (span.reverse) this.#active.drop(`${key}\0`, span.end);
     else this.#active.drop(span.start, key);
     return cursor;
+  }
+
+  /** The seats of the keys in [start, end); null if the checkpoint has none. `keysOnly` is as in `cursor`. */
+  seats(start: KeyString, end: KeyString | null, keysOnly = false): Seats<readonly [KeyString, T]> | null {
+    if (this.#base.seats === undefined) return null;
+    const { metadata, prefix, prefixEnd } = this.#codec;
+    const memtables = this.#frozen === null ? [this.#active] : [this.#active, this.#frozen];
+    const parts = memtables.flatMap((memtable, at) => this.#seatsOf(memtable, start, end, memtables.slice(0, at)));
+    if (memtables.some(({ hidesBelow }) => hidesBelow)) return joinSeats(parts);
+    const stored = this.#base.seats(
+      prefix + start,
+      end === null ? prefixEnd : prefix + end,
+      keysOnly ? metadata : undefined,
+    );
+    const unchanged = mapSeats(stored, ([name, record]) => {
+      const key = name.slice(prefix.length);
+      return this.isChanged(this.probe.setText(key)) ? null : ([key, this.#codec.decode(key, record)] as const);
+    });
+    return joinSeats([...parts, unchanged]);
+  }
+
+  /** The seats of a memtable's entries, except those that the memtables `above` hide. */
+  #seatsOf(
+    memtable: M,
+    start: KeyString,
+    end: KeyString | null,
+    above: readonly M[],
+  ): Seats<readonly [KeyString, T]>[] {
+    const occupantOf = (entry: number): readonly [KeyString, T] | undefined => {
+      const value = memtable.isLive(entry) ? memtable.valueAt(entry) : null;
+      if (value === null) return undefined;
+      const key = memtable.keys.keyAt(entry);
+      return above.some((later) => hasChanged(later, this.probe.setText(key))) ? undefined : [key, value];
+    };
+    // A draw among all keys needs no order, which would cost a sort.
+    if (start === '' && end === null) return [{ count: memtable.keys.size, occupantOf }];
+    return memtable.sortedRuns(this.onProgress).map((run) => {
+      const first = lowerBound(run, start);
+      const count = (end === null ? run.length : lowerBound(run, end)) - first;
+      return { count, occupantOf: (seat) => occupantOf(run.entries[first + seat] as number) };
+    });
   }
 
   /** Opens a cursor that ignores the active memtable. It is valid until the freeze ends or the base changes. */

@@ -1,4 +1,5 @@
 import { assert } from '../base/assert.js';
+import type { Seats } from '../base/seats.js';
 import type { Revision } from '../base/brand.js';
 import { KvorumError } from '../base/errors/error.js';
 import { ByteReader } from './byte-reader.js';
@@ -69,6 +70,8 @@ export interface KvBase {
     isReverse?: boolean,
     loan?: Loan,
   ): Iterable<readonly [key: string, value: Uint8Array]>;
+  /** The seats of the records in [start, end), for one turn. A borrowed value lasts until the next read. */
+  seats?(start: string, end: string, loan?: Loan): Seats<readonly [key: string, value: Uint8Array]>;
 }
 
 /** A record to write to the checkpoint; a null value deletes it. */

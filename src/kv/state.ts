@@ -50,6 +50,7 @@ import { holdsLock, prolonged, renewed } from './locks.js';
 import { MetadataCache } from './metadata-cache.js';
 import { Usage } from './eviction/usage.js';
 import type { SharedUses } from './eviction/victims.js';
+import { mapSeats, type Seats } from '../base/seats.js';
 import type { RisingClock } from '../base/rising-clock.js';
 
 const ITEMS: LayerCodec<Item> = {
@@ -407,6 +408,10 @@ export class KvState implements KvReader {
     return this.#expiries.hasUntil(this.#expiryMs);
   }
 
+  get hidesExpired(): boolean {
+    return this.#expiries.hasUntil(this.#shownMs);
+  }
+
   get closed(): 0 | Closing {
     return stageOf(this.closingLevel);
   }
@@ -558,6 +563,15 @@ export class KvState implements KvReader {
     } catch (error) {
       throw localError(error);
     }
+  }
+
+  seats(): Seats<KeyString> | null {
+    const seats = this.#layers.seats('', null, true);
+    // A blind put has no expiry, so its item need not be settled.
+    return (
+      seats &&
+      mapSeats(seats, ([key, item]) => (liveAt(this.#shownMs, item, this.#shownDowntimeMs) === null ? null : key))
+    );
   }
 
   /** Scans the frozen state (see Layers.frozenCursor) as of `timeMs` and `downtimeMs`. */

@@ -1,3 +1,4 @@
+import type { Seats } from '../base/seats.js';
 import type { Revision, Term } from '../base/brand.js';
 import type { Dot } from '../base/dot.js';
 import type { KvorumError } from '../base/errors/error.js';
@@ -358,6 +359,10 @@ export interface KvReader {
   get(key: KeyString): Item | undefined;
   has(key: KeyString): boolean;
   scan(options: ScanOptions): ScanPage;
+  /** The seats of the live keys, for a random draw; absent or null unless all are in local leader-based groups. */
+  seats?(): Seats<KeyString> | null;
+  /** True if some keys have expired for readers, and await removal. Absent unless it is a local leader-based group. */
+  readonly hidesExpired?: boolean;
   /** The element map with the records of a key's collection; absent or undefined unless the partition is local. */
   elementsOf?(key: KeyString): ElementReader | undefined;
   /** The time by which the key and its fields expire, which may be before `nowMs`; absent unless the partition is local. */

@@ -1,3 +1,4 @@
+import type { Seats } from '../base/seats.js';
 import type { AddressEntry } from '../base/addresses.js';
 import type { GroupId, LogIndex, OriginId, ReplicaId, Term } from '../base/brand.js';
 import type { NumberClaim } from '../base/databases.js';
@@ -138,6 +139,8 @@ export interface CheckpointReader {
     isReverse?: boolean,
     loan?: Loan,
   ): Iterable<readonly [key: string, value: Uint8Array]>;
+  /** The seats of the records in [start, end), for one turn. A borrowed value lasts until the next read. */
+  seats?(start: string, end: string, loan?: Loan): Seats<readonly [key: string, value: Uint8Array]>;
 }
 
 /** The state of one group as of its last checkpoint. */

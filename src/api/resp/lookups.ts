@@ -1,4 +1,5 @@
 import type { Revision } from '../../base/brand.js';
+import type { Seats } from '../../base/seats.js';
 import { isError, WRONG_TYPE } from '../../commands/replies.js';
 import type { ElementReader } from '../../kv/collections/elements.js';
 import type { CommandResult, Item, KeyString, KeyVersion, KvReader, ScanOptions, ScanPage } from '../../kv/types.js';
@@ -97,6 +98,10 @@ export class Lookups implements KvReader {
 
   scan(options: ScanOptions): ScanPage {
     return this.#inner.scan(options);
+  }
+
+  seats(): Seats<KeyString> | null {
+    return this.#inner.seats?.() ?? null;
   }
 
   get size(): number {

@@ -51,7 +51,7 @@ export function decodeSnappyInto(block: Uint8Array, target: Uint8Array, wantedBy
       }
       if (bytes > end - at || bytes > target.length - to)
         throw new RangeError('compressed block has a literal beyond its end');
-      if (bytes > LOOP_BYTES) target.set(block.subarray(at, at + bytes), to);
+      if (bytes > LOOP_BYTES) target.set(block.subarray(at, at + Math.min(bytes, wantedBytes - to)), to);
       else for (let byte = 0; byte < bytes; byte++) target[to + byte] = block[at + byte] as number;
       at += bytes;
       to += bytes;

@@ -1,3 +1,4 @@
+import type { Seats } from '../../base/seats.js';
 import type { CollectionType, KeyString } from '../types.js';
 import type { DirectWrites } from './direct-writes.js';
 import type { PairSpans } from './element-sink.js';
@@ -68,6 +69,11 @@ export interface Collection extends Meter {
    * scan opens a cursor in each run of the store, which costs as much as ten or more point reads.
    */
   scan(range: RecordRange): readonly SubRecord[];
+  /**
+   * The seats of the records in [start, end). They follow the layout of this replica's store, so only a read outside the
+   * log has them. The caller charges its draws.
+   */
+  seats?(start: SubKey, end: SubKey): Seats<SubRecord> | null;
   /** Visits the records of the member table with this prefix, in order. It reads `pageRecords` at a time. */
   visit(prefix: number, pageRecords: number, onRecord: (record: PairSpans) => void): void;
 }

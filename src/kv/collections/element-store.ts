@@ -1,4 +1,5 @@
 import type { KeyProbe } from '../../../native-like/key-table/index.js';
+import type { Seats } from '../../base/seats.js';
 import { Cache, type CacheBudget } from '../cache.js';
 import { localError } from '../containment.js';
 import type { LayerCursor } from '../layer-cursor.js';
@@ -108,6 +109,11 @@ export class ElementStore implements ElementReader {
     return cache?.read(range, scan) ?? scan();
   }
 
+  seats(start: string, end: string): Seats<SubRecord> | null {
+    const seats = locally(() => this.#layers.seats(start, end));
+    return seats && { count: seats.count, occupantOf: (seat) => locally(() => seats.occupantOf(seat)) };
+  }
+
   /** Scans the frozen state (see Layers.frozenCursor). */
   scanFrozen(range: ElementScan): SubRecord[] {
     return readRecords(() => this.#layers.frozenCursor(range.start, range.end, range.reverse), range);
@@ -190,6 +196,14 @@ export class ElementStore implements ElementReader {
     this.#layers.abandonFreeze();
     this.valueBytes += this.#atFreeze.valueBytes;
     this.hasDeletes ||= this.#atFreeze.hasDeletes;
+  }
+}
+
+function locally<T>(read: () => T): T {
+  try {
+    return read();
+  } catch (error) {
+    throw localError(error);
   }
 }
 

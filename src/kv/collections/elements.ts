@@ -11,6 +11,7 @@
  * stored key or private record names it.
  */
 import { byteAt, readVarint } from '../../../native-like/bytes/index.js';
+import type { Seats } from '../../base/seats.js';
 import { ByteWriter } from '../byte-writer.js';
 import type { Overlay } from '../overlay.js';
 import type { RecordRange, SubRecord } from './collection.js';
@@ -64,6 +65,8 @@ export interface ElementReader {
   borrow?(key: string): Uint8Array | null;
   /** Scans with the changes of `above`, topmost first, applied. */
   scan(range: ElementScan, above?: readonly Overlay<Uint8Array>[]): SubRecord[];
+  /** See Collection.seats. */
+  seats?(start: string, end: string): Seats<SubRecord> | null;
 }
 
 /** Reads a record, which with `borrows` is valid only until the next write. */

@@ -18,9 +18,11 @@ import {
 } from '../../../native-like/bytes/index.js';
 import { keyHash } from '../../../native-like/key-hash/index.js';
 import type { Prng } from '../../base/prng.js';
+import { drawOccupant } from '../../base/seats.js';
 import { SegmentedMap } from '../../base/segmented-map.js';
 import { sha256 } from '../../base/sha256.js';
 import { recentString } from '../recent-strings.js';
+import type { ValueRef } from '../types.js';
 import type { Collection, SubKey, SubRecord } from './collection.js';
 import type { ByteSource, ElementSink, PairSpans } from './element-sink.js';
 import { HEAP, mapMetered } from './meter.js';
@@ -34,6 +36,8 @@ export const ELEMENT_BYTES_MAX_FIELD = 1;
 
 /** The longest member that is part of its sub-key. The store keeps sub-keys in its indexes, so they stay short. */
 const INLINE_BYTES_MAX = 64;
+/** V8 keeps typed arrays up to this size on its heap. */
+const HEAP_ARRAY_BYTES = 64;
 const POSITION_BYTES = 4;
 const POSITIONS = 2 ** 32;
 /** The offset of a short member in its sub-key. */
@@ -47,8 +51,8 @@ const ELEMENT_WORK = 10;
 /** Bytes that one work unit hashes and copies. */
 const HASHED_BYTES_PER_UNIT = 4;
 
-/** The measured cost of decoding an element beyond ELEMENT_WORK, and of a lookup in a large Map. */
-const SURCHARGE = { element: 300, lookup: 50 } as const;
+/** The measured cost of decoding an element beyond ELEMENT_WORK, of a lookup in a large Map, and of a seat on average. */
+const SURCHARGE = { element: 300, lookup: 50, seat: 400 } as const;
 /** The heap of a decoded entry besides its bytes. */
 const ENTRY_HEAP_BYTES = HEAP.object + HEAP.bytes + HEAP.view;
 
@@ -227,6 +231,13 @@ export class MemberTable {
     });
   }
 
+  /** Like `memberAt`, for a sub-key in stored bytes, of which a short member is a view. */
+  memberIn({ end, source, start }: ValueRef): Uint8Array {
+    if (isDigest(source, start)) return this.memberAt(latin1Slice(source, start, end));
+    this.#collection.chargeLocal(SURCHARGE.element);
+    return source.subarray(start + MEMBER_AT, end);
+  }
+
   /** Like `memberAt`, for the sub-key in a span of `source`. */
   emitMember(source: Uint8Array, start: number, end: number, sink: ElementSink): void {
     if (!isDigest(source, start)) return sink.bytes(source, start + MEMBER_AT, end);
@@ -249,8 +260,28 @@ export class MemberTable {
   /** Draws `count` of the table's `length` members, each with equal probability. Distinct ones need `count <= length`. */
   sample(random: Prng, count: number, isDistinct: boolean, length = this.#collection.length): Entry[] {
     const readsWhole = length <= Math.max(WHOLE_MEMBERS_PER_WINDOW * Math.min(count, SAMPLE_WINDOWS), 3 * count);
-    const drawn = readsWhole ? null : this.#sampleWindows(random, count, isDistinct, length);
+    const drawn = readsWhole
+      ? null
+      : (this.#sampleSeats(random, count, isDistinct) ?? this.#sampleWindows(random, count, isDistinct, length));
     return drawn ?? this.#atRanks(sampleIndexes(random, length, count, isDistinct, this.#collection));
+  }
+
+  /** Draws each member with about one block read. Returns null if there are no seats, or if windows cost less. */
+  #sampleSeats(random: Prng, count: number, isDistinct: boolean): Entry[] | null {
+    const collection = this.#collection;
+    const seats = count > SAMPLE_WINDOWS ? null : collection.seats?.(this.#startOf(0), this.#startOf(POSITIONS));
+    if (!seats) return null;
+    const drawn: Entry[] = [];
+    const seen = new Set<SubKey>();
+    for (let repeats = 0; drawn.length < count;) {
+      const record = drawOccupant(seats, random, () => collection.chargeLocal(SURCHARGE.seat));
+      if (record === null || repeats === MISSES_MAX) return null;
+      repeats = seen.has(record[0]) ? repeats + 1 : 0;
+      if (repeats > 0) continue;
+      if (isDistinct) seen.add(record[0]);
+      drawn.push(this.kept(entryOf(record)));
+    }
+    return drawn;
   }
 
   /** Picks members by their rank in one pass over the table, which keeps no others in memory. */
@@ -314,6 +345,11 @@ export class MemberTable {
   }
 }
 
+/** The longest sub-key of members with up to `memberBytes`. */
+export function subKeyBytesMax(memberBytes: number): number {
+  return MEMBER_AT + Math.min(memberBytes, INLINE_BYTES_MAX);
+}
+
 /** Charges for an element of a sample or of a whole collection, which may be larger than memory. */
 export function chargeKept(collection: Collection, bytes: number, objectBytes: number): void {
   collection.hold(objectBytes + bytes);
@@ -338,11 +374,17 @@ function isDigest(subKey: ByteSource, start = 0): boolean {
   return ((typeof subKey === 'string' ? subKey.charCodeAt(at) : (subKey[at] as number)) & 1) === 1;
 }
 
+/** A view of a short array would first move it off V8's heap, which costs ten times as much as a copy. */
+function tailOf(record: Uint8Array, start: number): Uint8Array {
+  if (start === record.length) return EMPTY;
+  return record.length <= HEAP_ARRAY_BYTES ? record.slice(start) : record.subarray(start);
+}
+
 function entryOf([subKey, record]: SubRecord): Entry {
   reading.at = 0;
   const tag = readVarint(record, reading);
   if (!isDigest(subKey)) {
-    return { member: latin1ToBytes(subKey.slice(MEMBER_AT)), value: record.subarray(reading.at), tag };
+    return { member: latin1ToBytes(subKey.slice(MEMBER_AT)), value: tailOf(record, reading.at), tag };
   }
   const memberBytes = readVarint(record, reading);
   const valueAt = reading.at + memberBytes;

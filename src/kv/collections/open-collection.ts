@@ -1,5 +1,6 @@
 import { latin1ToBytes } from '../../../native-like/bytes/index.js';
 import { assert, assertDefined, InvariantViolation } from '../../base/assert.js';
+import { mapSeats, type Seats } from '../../base/seats.js';
 import { nameOfKey } from '../private-records.js';
 import { PREFIX, PREFIX_END, type KvBase } from '../records.js';
 import type { CollectionType, Item, KeyString, ValueRef } from '../types.js';
@@ -44,6 +45,8 @@ export interface ElementAccess {
   /** See Collection.chargeRead. */
   chargeRead(record: Uint8Array): void;
   scan(range: ElementScan): readonly SubRecord[];
+  /** See Collection.seats. */
+  seats?(start: string, end: string): Seats<SubRecord> | null;
   /** Writes a record; null deletes it. */
   set(key: string, value: Uint8Array | null): void;
   /** Takes the next unused id. */
@@ -186,6 +189,11 @@ export class OpenCollection implements Collection, Header {
     const start = this.#prefix + (range.start === '' ? '\0' : range.start);
     const end = range.end === null ? prefixOf(this.id + 1) : this.#prefix + range.end;
     return this.#elements.scan({ ...range, start, end }).map(([key, value]) => [key.slice(ID_BYTES), value]);
+  }
+
+  seats(start: SubKey, end: SubKey): Seats<SubRecord> | null {
+    const seats = this.#packed === null ? this.#elements.seats?.(this.#prefix + start, this.#prefix + end) : null;
+    return seats ? mapSeats(seats, ([key, value]): SubRecord => [key.slice(ID_BYTES), value]) : null;
   }
 
   visit(prefix: number, pageRecords: number, onRecord: (record: PairSpans) => void): void {

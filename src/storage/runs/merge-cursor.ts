@@ -25,11 +25,11 @@ export class MergeCursor {
   #order: RunCursor[] = [];
   readonly #ranges: NextRange[] = [];
 
-  constructor(runs: readonly Run[], start: string, end: string, isReverse = false) {
+  constructor(runs: readonly Run[], start: string, end: string, isReverse = false, readsHeads = false) {
     this.#start = start;
     this.#end = end;
     this.#isReverse = isReverse;
-    this.#cursors = runs.map((run, age) => new RunCursor(run, start, end, isReverse, age));
+    this.#cursors = runs.map((run, age) => new RunCursor(run, start, end, isReverse, age, readsHeads));
     for (const [age, run] of runs.slice(0, -1).entries()) {
       const span = isReverse ? lastRange(run, start, end) : firstRange(run, start, end);
       if (span !== null) this.#ranges.push({ run, age, span });

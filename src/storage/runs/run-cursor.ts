@@ -1,6 +1,7 @@
 import { pinHiddenClass } from '../../base/hidden-class.js';
 import { higher, lower } from './record.js';
 import { sliceBefore, sliceFrom, type Run, type Slice } from './run.js';
+import { SparseBuffer } from './sparse-buffer.js';
 import { TableRecord, WINDOW_BYTES, type Table } from './table.js';
 
 /** Read buffers of closed cursors, since allocating one costs as much as a seek. At most 2 MiB per thread. */
@@ -32,12 +33,18 @@ export class RunCursor {
   #windowFirst = 0;
   #windowEnd = 0;
   #readAheadBlocks = 1;
-  /** The window offsets of the records of `record.block`, of which `#count` are in use. */
+  /** Receives the heads of large blocks; null if the cursor reads all blocks whole. */
+  readonly #heads: SparseBuffer | null;
+  /** The buffer that holds `record.block`: the window, or a head. */
+  #bytes: Uint8Array = NO_WINDOW;
+  /** The offsets of the records of `record.block`, of which `#count` are in use. */
   readonly #offsets: number[] = [];
   #count = 0;
   #position = 0;
 
-  constructor(run: Run, start: string, end: string, isReverse = false, age = 0) {
+  /** With `readsHeads`, values must be taken with `lendValue`. */
+  constructor(run: Run, start: string, end: string, isReverse = false, age = 0, readsHeads = false) {
+    this.#heads = readsHeads ? new SparseBuffer() : null;
     this.age = age;
     this.#run = run;
     this.#isReverse = isReverse;
@@ -73,6 +80,8 @@ export class RunCursor {
     this.isValid = false;
     this.record.table = null;
     this.#replaceWindow(NO_WINDOW);
+    this.#heads?.release();
+    this.record.heads.release();
   }
 
   /** Moves to the first record beyond `bound` in the slices from `sliceAt` on. */
@@ -106,7 +115,7 @@ export class RunCursor {
     let high = this.#count;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      record.read(this.#window, this.#offsets[middle] as number);
+      record.read(this.#bytes, this.#offsets[middle] as number);
       if (record.compareTo(bound) < 0) low = middle + 1;
       else high = middle;
     }
@@ -121,21 +130,37 @@ export class RunCursor {
       this.#enterBlock(record.table as Table, record.block + this.#step);
       this.#position = this.#isReverse ? this.#count - 1 : 0;
     }
-    record.read(this.#window, this.#offsets[this.#position] as number);
+    record.read(this.#bytes, this.#offsets[this.#position] as number);
     return record.block !== this.#limitBlock || record.compareTo(this.#sliceLimit) < 0 !== this.#isReverse;
   }
 
   #enterBlock(table: Table, block: number): void {
+    this.record.isHead = this.#hasHead(table, block);
+    if (this.record.isHead) {
+      this.#bytes = table.readHead(block, this.#heads as SparseBuffer);
+      this.#offsets[0] = 0;
+      this.#count = 1;
+    } else this.#enterWholeBlock(table, block);
+    this.record.block = block;
+  }
+
+  #hasHead(table: Table, block: number): boolean {
+    return this.#heads !== null && table.hasHead(block);
+  }
+
+  #enterWholeBlock(table: Table, block: number): void {
     if (block < this.#windowFirst || block >= this.#windowEnd) this.#fillWindow(table, block);
     const { index } = table;
     const window = this.#window;
     const base = index.blockStart(this.#windowFirst);
     const [from, end] = [index.blockStart(block) - base, index.blockStart(block + 1) - base];
-    table.verify(block, window.subarray(from, end));
+    const bytes = window.subarray(from, end);
+    table.verify(block, bytes);
+    if (this.#heads !== null) table.noteHead(block, bytes);
     let count = 0;
     for (let at = from; at < end; at = table.recordEnd(block, window, at, end)) this.#offsets[count++] = at;
     this.#count = count;
-    this.record.block = block;
+    this.#bytes = window;
   }
 
   #fillWindow(table: Table, block: number): void {
@@ -145,7 +170,7 @@ export class RunCursor {
     };
     let last = block;
     for (let blocks = 1; blocks < this.#readAheadBlocks && last !== this.#limitBlock; blocks++) {
-      if (bytesTo(last + this.#step) > WINDOW_BYTES) break;
+      if (bytesTo(last + this.#step) > WINDOW_BYTES || this.#hasHead(table, last + this.#step)) break;
       last += this.#step;
     }
     this.#readAheadBlocks = 2 * (Math.abs(last - block) + 1);

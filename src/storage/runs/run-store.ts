@@ -1,3 +1,5 @@
+import type { Seats } from '../../base/seats.js';
+import { seatsIn } from './block-seats.js';
 import { assert, assertDefined } from '../../base/assert.js';
 import { createRunsSource, createSnapshotSource } from '../checkpoint/snapshot-chunks.js';
 import type { FileSystem } from '../file-system.js';
@@ -128,6 +130,10 @@ export class RunStore implements CheckpointStore {
     } finally {
       this.#versions.unpin(version);
     }
+  }
+
+  seats(start: string, end: string, loan?: Loan): Seats<Pair> {
+    return seatsIn(this.#readable.runs, ...spanOf(start, end), loan);
   }
 
   get #readable(): Version {

@@ -6,6 +6,7 @@ import { errorCode } from '../file-system.js';
 import { CachedFile, type DescriptorCache } from './descriptor-cache.js';
 import { corrupt, storageError } from './errors.js';
 import { COMPRESSED, HEADER_BYTES, keyEndOf, recordEndOf, RecordView } from './record.js';
+import { SparseBuffer } from './sparse-buffer.js';
 import { SearchKey, TableIndex } from './table-index.js';
 import type { Loan } from '../../kv/records.js';
 import { decodeSnappyInto } from '../../base/snappy/decoder.js';
@@ -13,6 +14,17 @@ import { decodeSnappyInto } from '../../base/snappy/decoder.js';
 export const MANIFEST_NAME = 'MANIFEST';
 /** Size of a read buffer; a larger block gets a buffer of its own. */
 export const WINDOW_BYTES = 64 * 1024;
+
+/**
+ * The head of a block with one large record. It holds the key, and 512 bytes of the value: Snappy needs at most 6 bytes
+ * for each of the `loanBytesMax` that are decoded.
+ */
+const HEAD = { bytes: 1024, keyEndMax: 512, loanBytesMax: 64, blockBytesMin: 8 * 1024 } as const;
+
+/** True if the heads of large blocks can serve the loan. */
+export function readsHeads(loan: Loan | undefined): boolean {
+  return loan !== undefined && loan.headBytes > 0 && loan.headBytes <= HEAD.loanBytesMax;
+}
 
 /**
  * The manifest's entry for a table: an immutable file of blocks of sorted records, followed by their index. The file
@@ -42,8 +54,10 @@ export function tablePath(dir: string, id: number): string {
 export class TableRecord extends RecordView {
   table: Table | null = null;
   block = 0;
-  /** Receives the heads of compressed values. The kernel never maps its untouched pages. */
-  #heads: Uint8Array | null = null;
+  /** True if only the head of the block has been read. The value must then be taken with `lendValue`. */
+  isHead = false;
+  /** Receives the heads of compressed values. */
+  readonly heads = new SparseBuffer();
 
   /** Returns the value: a view into the read buffer, unless it was compressed. */
   peekValue(): Uint8Array {
@@ -56,27 +70,26 @@ export class TableRecord extends RecordView {
     return this.kind === COMPRESSED ? this.peekValue() : this.bytes.slice(this.keyEnd, this.end);
   }
 
-  /** Like `peekValue`, but decompresses only as much as the loan needs. */
+  /** Like `peekValue`, but reads and decompresses only as much as the loan needs. */
   lendValue(loan: Loan): Uint8Array {
-    if (this.kind !== COMPRESSED || loan.headBytes === 0) return this.peekValue();
-    return this.#uncompressed(this.bytes.subarray(this.keyEnd, this.end), loan);
+    if (loan.headBytes === 0 || (this.kind !== COMPRESSED && !this.isHead)) return this.peekValue();
+    const stored = this.bytes.subarray(this.keyEnd, this.end);
+    const head = this.kind === COMPRESSED ? this.#uncompressed(stored, loan.headBytes) : stored;
+    if (!loan.needsTail(head)) return head;
+    if (this.isHead) this.read((this.table as Table).readBlock(this.block, new Uint8Array(this.end)), 0);
+    this.isHead = false;
+    return this.peekValue();
   }
 
   #head(stored: Uint8Array, headBytes: number): Uint8Array {
-    const bytes = uncompressedBytes(stored);
-    if (this.#heads === null || this.#heads.length < bytes) this.#heads = new Uint8Array(bytes);
-    const value = this.#heads.subarray(0, bytes);
+    const value = this.heads.take(uncompressedBytes(stored));
     decodeSnappyInto(stored, value, headBytes);
     return value;
   }
 
-  #uncompressed(stored: Uint8Array, loan?: Loan): Uint8Array {
+  #uncompressed(stored: Uint8Array, headBytes?: number): Uint8Array {
     try {
-      if (loan !== undefined) {
-        const value = this.#head(stored, loan.headBytes);
-        if (!loan.needsTail(value)) return value;
-      }
-      return uncompress(stored, LIMITS.frameBytes);
+      return headBytes === undefined ? uncompress(stored, LIMITS.frameBytes) : this.#head(stored, headBytes);
     } catch (error) {
       if (!isError(error, RangeError) || this.table === null) throw error;
       throw this.table.damage(this.block, `a value cannot be read: ${error.message}`);
@@ -86,6 +99,7 @@ export class TableRecord extends RecordView {
 
 /** Scratch space of this thread's point reads and index searches, none of which yields. */
 const pointBuffer = new Uint8Array(WINDOW_BYTES);
+const pointHead = new SparseBuffer();
 const pointRecord = new TableRecord();
 /** The verified block in `pointBuffer`. Bulk commands look up neighbouring keys, which then share one read. */
 const pointBlock: { table: Table | null; block: number } = { table: null, block: 0 };
@@ -97,6 +111,8 @@ export class Table {
   readonly #descriptors: DescriptorCache;
   readonly #file: CachedFile;
   #index: TableIndex | null;
+  /** The checksums of the heads of large blocks, taken when these were verified whole; 0 for other blocks. */
+  #headChecksums: Uint32Array | null = null;
   /** Receives each error of a read before it is thrown. */
   onError: ((error: unknown) => void) | null = null;
 
@@ -151,27 +167,91 @@ export class Table {
     const { index } = this;
     if (index.blocks === 0) return null;
     const block = index.blockOf(key);
-    const from = index.blockStart(block);
-    const length = index.blockStart(block + 1) - from;
-    const bytes = length <= WINDOW_BYTES ? pointBuffer.subarray(0, length) : new Uint8Array(length);
-    if (pointBlock.table !== this || pointBlock.block !== block) {
-      pointBlock.table = null;
-      this.read(bytes, from);
-      this.verify(block, bytes);
-      if (length <= WINDOW_BYTES) pointBlock.table = this;
-      pointBlock.block = block;
-    }
+    const bytes = this.#pointBlock(block);
+    const { length } = bytes;
     for (let at = 0; at < length;) {
       const end = this.recordEnd(block, bytes, at, length);
-      if (key.isAt(bytes, at + HEADER_BYTES, keyEndOf(bytes, at))) {
-        pointRecord.read(bytes, at);
-        pointRecord.table = this;
-        pointRecord.block = block;
-        return pointRecord;
-      }
+      if (key.isAt(bytes, at + HEADER_BYTES, keyEndOf(bytes, at))) return this.#pointRecord(block, bytes, at, false);
       at = end;
     }
     return null;
+  }
+
+  /** The record at a position below `countRecords`, which is valid until the next call on any table. */
+  recordAt(block: number, position: number, mayBeHead: boolean): TableRecord {
+    if (mayBeHead && this.hasHead(block)) return this.#pointRecord(block, this.readHead(block, pointHead), 0, true);
+    const bytes = this.#pointBlock(block);
+    if (mayBeHead) this.noteHead(block, bytes);
+    let at = 0;
+    for (let left = position; left > 0; left--) at = this.recordEnd(block, bytes, at, bytes.length);
+    this.recordEnd(block, bytes, at, bytes.length);
+    return this.#pointRecord(block, bytes, at, false);
+  }
+
+  /** The number of records in a block. A large block with one record is not verified, because only its header is read. */
+  countRecords(block: number): number {
+    const length = this.#blockBytes(block);
+    if (length >= HEAD.blockBytesMin) {
+      const header = pointHead.take(HEADER_BYTES);
+      this.read(header, this.index.blockStart(block));
+      if (recordEndOf(header, 0) === length) return 1;
+    }
+    const bytes = this.#pointBlock(block);
+    let count = 0;
+    for (let at = 0; at < length; at = this.recordEnd(block, bytes, at, length)) count++;
+    return count;
+  }
+
+  #blockBytes(block: number): number {
+    const { index } = this;
+    return index.blockStart(block + 1) - index.blockStart(block);
+  }
+
+  #pointBlock(block: number): Uint8Array {
+    const length = this.#blockBytes(block);
+    if (length > WINDOW_BYTES) return this.readBlock(block, new Uint8Array(length));
+    const bytes = pointBuffer.subarray(0, length);
+    if (pointBlock.table === this && pointBlock.block === block) return bytes;
+    pointBlock.table = null;
+    this.readBlock(block, bytes);
+    pointBlock.table = this;
+    pointBlock.block = block;
+    return bytes;
+  }
+
+  #pointRecord(block: number, bytes: Uint8Array, at: number, isHead: boolean): TableRecord {
+    pointRecord.read(bytes, at);
+    pointRecord.table = this;
+    pointRecord.block = block;
+    pointRecord.isHead = isHead;
+    return pointRecord;
+  }
+
+  /** Reads a block into `target`, which has its length, and verifies it. */
+  readBlock(block: number, target: Uint8Array): Uint8Array {
+    this.read(target, this.index.blockStart(block));
+    this.verify(block, target);
+    return target;
+  }
+
+  /** Takes the checksum of the head of a verified block, if the block is one large record. */
+  noteHead(block: number, bytes: Uint8Array): void {
+    if (bytes.length < HEAD.blockBytesMin) return;
+    if (recordEndOf(bytes, 0) !== bytes.length || keyEndOf(bytes, 0) > HEAD.keyEndMax) return;
+    (this.#headChecksums ??= new Uint32Array(this.index.blocks))[block] = crc32(bytes.subarray(0, HEAD.bytes));
+  }
+
+  hasHead(block: number): boolean {
+    return this.#headChecksums !== null && this.#headChecksums[block] !== 0;
+  }
+
+  /** Reads and verifies the head of a block that `hasHead`. The result has the block's length, and an arbitrary tail. */
+  readHead(block: number, buffer: SparseBuffer): Uint8Array {
+    const bytes = buffer.take(this.#blockBytes(block));
+    const head = bytes.subarray(0, HEAD.bytes);
+    this.read(head, this.index.blockStart(block));
+    if (crc32(head) !== this.#headChecksums?.[block]) throw this.damage(block, 'a block has a wrong checksum');
+    return bytes;
   }
 
   /** Fills `target` from `position`, without verifying it. */

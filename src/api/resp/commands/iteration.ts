@@ -3,9 +3,11 @@
  * transaction, these keep cursors and read a large keyspace in slices, so that other clients are served in between.
  */
 import { randomInt } from 'node:crypto';
-import { KvorumError } from '../../../base/errors/error.js';
+import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
 import { globMatcher } from '../../../base/glob.js';
 import { LIMITS } from '../../../base/limits.js';
+import { createPrng } from '../../../base/prng.js';
+import { drawOccupant, joinSeats } from '../../../base/seats.js';
 import { sleep } from '../../../base/timers.js';
 import { keyOfCursor } from '../../../commands/key-iteration.js';
 import { candidates, KEYS_BYTES_MAX, matchingKeys, parseScan, typeOf } from '../../../commands/matching.js';
@@ -126,7 +128,14 @@ function scan(reader: KvReader, state: ScanState): Scanned {
   };
 }
 
+const random = createPrng(randomInt(2 ** 32));
+
 function randomKey(reader: KvReader): KeyString | null {
+  const seats = reader.seats?.();
+  return (seats && drawOccupant(seats, random)) ?? oneOfFirstKeys(reader);
+}
+
+function oneOfFirstKeys(reader: KvReader): KeyString | null {
   if (reader.size === 0) return null;
   const among = Math.min(reader.size, SAMPLE_KEYS);
   const { items } = reader.scan({ start: '', end: null, limit: among, maxBytes: LIMITS.scanBytes });
@@ -161,7 +170,7 @@ function keysInSlices(facts: CommandFacts): (client: Client, request: Request) =
 
 /**
  * Steps a random number of keys forward from the key that the last RANDOMKEY has chosen, and wraps around at the end.
- * The store cannot seek the n-th key, but such a random walk visits all keys equally often.
+ * Such a random walk visits all keys equally often, and needs only scans.
  */
 async function walk(client: Client, keyspace: Keyspace, consistency: Consistency): Promise<KeyString | null> {
   const { randomKeys } = client.server;
@@ -185,11 +194,28 @@ async function walk(client: Client, keyspace: Keyspace, consistency: Consistency
   return passed;
 }
 
-/** RANDOMKEY reads in slices if the keyspace has more keys than one sample, or an unknown number of them. */
+/** True if one read can draw a key. Among expired keys a trial decides, because a read that fails must pass them at once. */
+function canDraw(client: Client, keyspace: Keyspace): boolean {
+  const own = ownPartitions(client.server, keyspace)?.partitions;
+  const readers = groupsOf(keyspace)
+    .filter((_, partition) => own?.includes(partition) ?? true)
+    .map(({ isRemote, reader }) => (isRemote === true ? null : reader));
+  try {
+    const parts = readers.map((reader) => reader?.seats?.() ?? null);
+    if (!parts.every((seats) => seats !== null)) return false;
+    return readers.every((reader) => reader?.hidesExpired === false) || drawOccupant(joinSeats(parts), random) !== null;
+  } catch (error) {
+    // The walk reads by the keyspace's route, which reports or avoids a damaged copy.
+    if (isKvorumError(error)) return false;
+    throw error;
+  }
+}
+
+/** RANDOMKEY walks in slices if it cannot draw, and the keyspace has more keys than one sample or an unknown number. */
 function randomKeyInSlices(facts: CommandFacts): (client: Client) => LaterCommand | null {
   return (client) => {
     const keyspace = keyspaceOf(client);
-    if (statusOf(keyspace).keys <= SAMPLE_KEYS && isLocal(keyspace)) return null;
+    if (canDraw(client, keyspace) || (statusOf(keyspace).keys <= SAMPLE_KEYS && isLocal(keyspace))) return null;
     const run: LaterCommand['run'] = async () => {
       const consistency = readAs({ keyspace, readOnly: client.readOnly, server: client.server });
       if (consistency instanceof Refusal) return (out) => out.error(consistency.message);

@@ -1,5 +1,6 @@
 import type { Revision, Term } from '../../../base/brand.js';
 import { totalRevision } from '../../../base/revision-floor.js';
+import { joinSeats, type Seats } from '../../../base/seats.js';
 import type { ElementReader } from '../../../kv/collections/elements.js';
 import { restOf } from '../../../kv/scan.js';
 import type { Item, KeyString, KeyVersion, KvReader, ScanOptions, ScanPage } from '../../../kv/types.js';
@@ -68,6 +69,11 @@ export class MergedReader implements KvReader {
 
   version(key: KeyString): KeyVersion | null {
     return this.#of(key)?.version?.(key) ?? null;
+  }
+
+  seats(): Seats<KeyString> | null {
+    const parts = [...this.parts.values()].map((reader) => reader.seats?.() ?? null);
+    return parts.every((seats) => seats !== null) ? joinSeats(parts) : null;
   }
 
   get size(): number {
