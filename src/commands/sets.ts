@@ -151,7 +151,10 @@ function distinct(sets: readonly (MemberSet | null)[]): MemberSet[] {
   return [...new Set(sets)].filter((set) => set !== null);
 }
 
-const intersection: SetOperation = (sets) => (sets.includes(null) ? [] : MemberSet.intersection(distinct(sets)));
+function intersection(sets: readonly (MemberSet | null)[], wanted?: number): Iterable<Uint8Array> {
+  return sets.includes(null) ? [] : MemberSet.intersection(distinct(sets), wanted);
+}
+
 const union: SetOperation = (sets) => MemberSet.union(distinct(sets));
 const difference: SetOperation = ([first = null, ...others]) =>
   first === null || others.includes(first) ? [] : MemberSet.difference(first, distinct(others));
@@ -188,7 +191,7 @@ const sintercard: Run = (tx, args) => {
     if (given === null || given < 0n) return { error: "ERR LIMIT can't be negative" };
     limit = given === 0n ? Infinity : Number(given);
   }
-  const members = intersection(openAll(tx, args.slice(1, optionsAt)))[Symbol.iterator]();
+  const members = intersection(openAll(tx, args.slice(1, optionsAt)), limit)[Symbol.iterator]();
   let count = 0;
   while (count < limit && members.next().done !== true) count++;
   return count;

@@ -1,8 +1,11 @@
 /** Unions, intersections and differences of sorted sets. A plain set takes part with the score 1 for each member. */
 import { SegmentedMap } from '../base/segmented-map.js';
+import type { ElementSink } from '../kv/collections/element-sink.js';
 import { identityHeapBytes, memberIdentity } from '../kv/collections/member-identity.js';
+import { ELEMENT_BYTES_MAX_FIELD } from '../kv/collections/member-table.js';
 import { ALLOCATION_WORK, HEAP, sortMetered } from '../kv/collections/meter.js';
 import { MemberSet } from '../kv/collections/set.js';
+import { SIEVED_BYTES_MAX, sift, type Operand, type Sieve } from '../kv/collections/sieve.js';
 import { SCORED_HEAP_BYTES, SortedSet, sortByScore, type ScoredMember } from '../kv/collections/sorted-set.js';
 import { doubleOf, integerOf, stringOf, wordOf } from './arguments.js';
 import type { Arguments, Definition, Run } from './definition.js';
@@ -12,7 +15,14 @@ import { heldBytesOf, keepAll, membersReply, storeSortedSet } from './sorted-set
 import { anyNumber, integer, key, multiple, NUMKEYS, oneOf, optional, word } from './syntax.js';
 import type { Transaction } from './types.js';
 
-type Source = Pick<SortedSet, 'length' | 'scoreOf'> & { entries(): Iterable<ScoredMember> };
+interface Source {
+  readonly length: number;
+  /** An upper bound for the length of a member. */
+  readonly bytesMax: number;
+  readonly scoreOf: (member: Uint8Array) => number | null;
+  readonly entries: () => Iterable<ScoredMember>;
+  readonly emit?: (sink: ElementSink) => void;
+}
 
 interface Input {
   readonly source: Source;
@@ -34,7 +44,7 @@ type Option = 'weights' | 'aggregate' | 'withscores' | 'limit';
 /** Returns the distinct members of the result, in any order. */
 type Combine = (tx: Transaction, request: Request) => ScoredMember[];
 
-const MISSING: Source = { length: 0, scoreOf: () => null, entries: () => [] };
+const MISSING: Source = { length: 0, bytesMax: 0, scoreOf: () => null, entries: () => [] };
 
 /** Work units for a member's entry in the map of a union. */
 const UNION_WORK = 20;
@@ -55,15 +65,27 @@ const AGGREGATES: ReadonlyMap<string, Aggregate> = new Map<string, Aggregate>([
   ['max', (total, score) => (score > total ? score : total)],
 ]);
 
+function sourceOf(set: SortedSet): Source {
+  return {
+    length: set.length,
+    bytesMax: set.collection.field(ELEMENT_BYTES_MAX_FIELD),
+    scoreOf: (member) => set.scoreOf(member),
+    entries: () => set.entries(),
+    emit: (sink) => set.emit(sink, 0, set.length, false, true),
+  };
+}
+
 function openSource(tx: Transaction, name: string): Source {
   const isPlain = tx.get(name)?.type === 'set';
   const collection = tx.collection(name, isPlain ? 'set' : 'zset');
   tx.budget.hold(HEAP.object + (collection === null ? 0 : OPERAND_HEAP_BYTES));
   if (collection === null) return MISSING;
-  if (!isPlain) return new SortedSet(collection);
+  if (!isPlain) return sourceOf(new SortedSet(collection));
   const set = new MemberSet(collection);
   return {
     length: set.length,
+    bytesMax: set.memberBytesMax,
+    emit: (sink) => set.emit(sink),
     scoreOf: (member) => (set.has(member) ? 1 : null),
     *entries() {
       for (const page of set.pages()) {
@@ -144,30 +166,56 @@ const union: Combine = (tx, { aggregate, inputs }) => {
   return entries;
 };
 
-function* commonMembers(tx: Transaction, { aggregate, inputs }: Request): Generator<ScoredMember, void> {
-  const [smallest, ...others] = smallestFirst(tx, inputs) as [Input, ...Input[]];
-  for (const { member, score } of smallest.source.entries()) {
-    let total = withoutNaN(smallest.weight * score);
-    const isInAll = others.every(({ source, weight }) => {
-      const other = source.scoreOf(member);
-      if (other !== null) total = aggregate(total, weight * other);
-      return other !== null;
-    });
-    if (isInAll) yield { member, score: total };
-  }
+/** The part of a sieve that takes its candidates from `source`. */
+function sieveOver(
+  tx: Transaction,
+  { bytesMax, length }: Source,
+  limit = 0,
+): Omit<Sieve<ScoredMember>, 'candidates' | 'keeps'> {
+  const wanted = limit === 0 ? Infinity : limit;
+  return {
+    meter: tx.budget,
+    level: tx.level,
+    length,
+    bytesMax,
+    wanted,
+    identify: ({ member }, probe) => probe.setBytes(member, 0, member.length),
+  };
 }
 
-function* remainingMembers({ inputs }: Request): Generator<ScoredMember, void> {
-  const [first, ...rest] = inputs as [Input, ...Input[]];
+function operandOf({ source }: Input): Operand<ScoredMember> {
+  const { bytesMax, emit, length, scoreOf } = source;
+  return { length, scoreOf: ({ member }) => scoreOf(member), emit: bytesMax <= SIEVED_BYTES_MAX ? emit : undefined };
+}
+
+interface Total extends ScoredMember {
+  score: number;
+}
+
+function* weightedEntries({ source, weight }: Input): Generator<Total, void> {
+  for (const { member, score } of source.entries()) yield { member, score: withoutNaN(weight * score) };
+}
+
+function commonMembers(tx: Transaction, { aggregate, inputs, limit }: Request): Generator<ScoredMember, void> {
+  const [smallest, ...others] = smallestFirst(tx, inputs) as [Input, ...Input[]];
+  const keeps = (total: Total, score: number | null, index: number): boolean => {
+    if (score !== null) total.score = aggregate(total.score, (others[index] as Input).weight * score);
+    return score !== null;
+  };
+  const candidates = weightedEntries(smallest);
+  return sift<Total>({ ...sieveOver(tx, smallest.source, limit), candidates, keeps }, others.map(operandOf));
+}
+
+function remainingMembers(tx: Transaction, { inputs }: Request): Generator<ScoredMember, void> {
+  const [{ source: first }, ...rest] = inputs as [Input, ...Input[]];
   // A lookup in a missing key is not charged, so it must not be repeated for each member.
   const others = rest.filter(({ source }) => source.length > 0);
-  for (const entry of first.source.entries()) {
-    if (others.every(({ source }) => source.scoreOf(entry.member) === null)) yield entry;
-  }
+  const keeps = (_: ScoredMember, score: number | null): boolean => score === null;
+  return sift({ ...sieveOver(tx, first), candidates: first.entries(), keeps }, others.map(operandOf));
 }
 
 const intersection: Combine = (tx, request) => keepAll(tx, commonMembers(tx, request));
-const difference: Combine = (tx, request) => keepAll(tx, remainingMembers(request));
+const difference: Combine = (tx, request) => keepAll(tx, remainingMembers(tx, request));
 
 /** The fewest members that the result has. */
 function lengthMinOf(combine: Combine, { inputs }: Request): number {

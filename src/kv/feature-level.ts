@@ -85,6 +85,9 @@ export const MERGE_AUTHORS_LEVEL = 9;
 /** The feature level from which the edit of a large string is charged by its pages (paged-string.ts). */
 export const PAGED_STRINGS_LEVEL = 9;
 
+/** The feature level from which an intersection or difference may read its operands whole (collections/sieve.ts). */
+export const SIEVE_LEVEL = 9;
+
 /** The highest feature level that changed a format. Commands may add levels (state-machine/supported-level.ts). */
 export const FORMAT_LEVEL = 9;
 

@@ -27,10 +27,12 @@ import {
   MEMBER_AT,
   MemberTable,
   raiseHighWaterMarks,
+  subKeyBytesMax,
   type EntryPage,
 } from './member-table.js';
 import { HEAP, mapMetered, type Meter } from './meter.js';
 import { sampleIndexes } from './sampling.js';
+import { sift, type Operand, type Sieve } from './sieve.js';
 
 const TABLE_PREFIX = 0;
 const SLOTS_PREFIX = 1;
@@ -53,6 +55,7 @@ const SURCHARGE = { slot: 15, remember: 100 } as const;
 /** The heap of a decoded chunk, and of a remembered member, besides the characters of the sub-keys. */
 const CHUNK_HEAP_BYTES = 2 * HEAP.entry + CHUNK_SLOTS * (HEAP.slot + HEAP.string);
 const REMEMBERED_HEAP_BYTES = HEAP.entry + HEAP.string;
+const INTEGER_BYTES_MAX = 20;
 const MINUS = 0x2d;
 const EMPTY = new Uint8Array(0);
 
@@ -135,11 +138,16 @@ function chunkKey(number: number): SubKey {
 
 function readChunk(collection: Collection, number: number): Chunk {
   const record = collection.get(chunkKey(number)) ?? EMPTY;
+  return { count: countSlots(collection, record), text: latin1Slice(record, 0, record.length) };
+}
+
+/** Counts the slots of a chunk, and charges for decoding them. */
+function countSlots(collection: Collection, record: Uint8Array): number {
   let count = 0;
   for (let at = 0; at < record.length; at += 1 + (record[at] as number)) count++;
   collection.charge(SLOT_WORK * count);
   collection.chargeLocal(SURCHARGE.slot * count);
-  return { text: latin1Slice(record, 0, record.length), count };
+  return count;
 }
 
 function subKeysOf({ text }: Chunk): SubKey[] {
@@ -167,6 +175,11 @@ export class MemberSet {
 
   get length(): number {
     return this.collection.length;
+  }
+
+  /** An upper bound for the length of a member. */
+  get memberBytesMax(): number {
+    return Math.max(INTEGER_BYTES_MAX, this.collection.field(ELEMENT_BYTES_MAX_FIELD));
   }
 
   has(member: Uint8Array): boolean {
@@ -282,16 +295,22 @@ export class MemberSet {
   /** Passes all members to `sink`, in the order of `pages`. */
   emit(sink: ElementSink): void {
     const integers: ValueRef[] | null = this.#isIntset ? [] : null;
+    this.#visitSlots((source, start, end) => {
+      if (integers === null) this.#table.emitMember(source, start, end, sink);
+      else integers.push({ source, start: start + MEMBER_AT, end });
+    });
+    for (const { end, source, start } of integers?.sort(compareDecimals) ?? []) sink.bytes(source, start, end);
+  }
+
+  #visitSlots(onSubKey: (source: Uint8Array, start: number, end: number) => void): void {
     for (let number = 0; number * CHUNK_SLOTS < this.length; number++) {
       const source = this.collection.get(chunkKey(number)) ?? EMPTY;
       for (let end = 0; end < source.length;) {
         const start = end + 1;
         end = start + (source[end] as number);
-        if (integers === null) this.#table.emitMember(source, start, end, sink);
-        else integers.push({ source, start: start + MEMBER_AT, end });
+        onSubKey(source, start, end);
       }
     }
-    for (const { end, source, start } of integers?.sort(compareDecimals) ?? []) sink.bytes(source, start, end);
   }
 
   all(): Uint8Array[] {
@@ -337,11 +356,49 @@ export class MemberSet {
 
   // A member has the same sub-key in every set, so the operations below compare sub-keys, and never hash a member.
 
-  /** Yields the members of the intersection of at least one set. Reads the smallest set, and probes the others. */
-  static intersection(sets: readonly MemberSet[]): Generator<Uint8Array> {
+  /** Like `#subKeys`, as spans of the chunks, and without the `excluded` ones. */
+  *#subKeySpans(excluded?: ReadonlyMap<SubKey, true>): Generator<ValueRef> {
+    for (let number = 0; number * CHUNK_SLOTS < this.length; number++) {
+      const source = this.collection.get(chunkKey(number)) ?? EMPTY;
+      countSlots(this.collection, source);
+      for (let end = 0; end < source.length;) {
+        const start = end + 1;
+        end = start + (source[end] as number);
+        if (excluded?.has(latin1Slice(source, start, end)) !== true) yield { source, start, end };
+      }
+    }
+  }
+
+  /** Yields the members among `candidates` that are in all the other sets if `areCommon`, and otherwise in none. */
+  *#sifted(
+    candidates: Iterable<ValueRef>,
+    others: readonly MemberSet[],
+    areCommon: boolean,
+    wanted = Infinity,
+  ): Generator<Uint8Array> {
+    const operands = others.map((other): Operand<ValueRef> => ({
+      length: other.length,
+      scoreOf: ({ end, source, start }) => (other.collection.get(latin1Slice(source, start, end)) === null ? null : 1),
+      emit: (sink) => other.#visitSlots((source, start, end) => sink.bytes(source, start, end)),
+    }));
+    const sieve: Sieve<ValueRef> = {
+      meter: this.collection,
+      level: this.collection.level,
+      candidates,
+      length: this.length,
+      bytesMax: subKeyBytesMax(this.memberBytesMax),
+      wanted,
+      identify: ({ end, source, start }, probe) => probe.setBytes(source, start, end),
+      keeps: (_, score) => (score !== null) === areCommon,
+    };
+    for (const subKey of sift(sieve, operands)) yield this.#table.memberIn(subKey);
+  }
+
+  /** Yields the members of the intersection of at least one set, of which the caller takes at most `wanted`. */
+  static intersection(sets: readonly MemberSet[], wanted = Infinity): Generator<Uint8Array> {
     const [smallest, ...others] = sets.toSorted((a, b) => a.length - b.length);
-    const isInOthers = (subKey: SubKey): boolean => others.every(({ collection }) => collection.get(subKey) !== null);
-    return assertDefined(smallest, 'an intersection has an operand').#members(isInOthers);
+    const first = assertDefined(smallest, 'an intersection has an operand');
+    return first.#sifted(first.#subKeySpans(), others, true, wanted);
   }
 
   static *union(sets: readonly MemberSet[]): Generator<Uint8Array> {
@@ -354,18 +411,18 @@ export class MemberSet {
     }
   }
 
-  /** Yields the members of `first` that no other set has. Reads the sets that are smaller, and probes the rest. */
+  /** Yields the members of `first` that no other set has. Remembers the sets that are smaller. */
   static difference(first: MemberSet, others: readonly MemberSet[]): Generator<Uint8Array> {
     const excluded = new SegmentedMap<SubKey, true>();
-    const probed: Collection[] = [];
+    const probed: MemberSet[] = [];
     for (const other of others) {
-      if (other.length >= first.length) probed.push(other.collection);
+      if (other.length >= first.length) probed.push(other);
       else {
         other.collection.charge(REMEMBER_WORK * other.length);
         for (const subKey of other.#subKeys()) remember(other.collection, excluded, subKey);
       }
     }
-    return first.#members((subKey) => !excluded.has(subKey) && probed.every((other) => other.get(subKey) === null));
+    return first.#sifted(first.#subKeySpans(excluded.size === 0 ? undefined : excluded), probed, false);
   }
 }
 
