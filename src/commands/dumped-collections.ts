@@ -76,13 +76,9 @@ export function fillFromDump(collection: Collection, value: DumpedCollection): v
     case 'list':
       return new List(collection).push('right', [...value.elements]);
     case 'set':
-      return void new MemberSet(collection).add([...value.elements]);
-    case 'hash': {
-      const hash = new Hash(collection);
-      return hash.batch(() => {
-        for (const field of value.elements) hash.set(field.member, field.value, field.expiresAtMs);
-      });
-    }
+      return new MemberSet(collection).load([[...value.elements]]);
+    case 'hash':
+      return new Hash(collection).load([...value.elements]);
     case 'zset': {
       const entries = [...value.elements];
       sortByScore(entries, collection);

@@ -6,6 +6,7 @@ import type { DirectWrites } from '../kv/collections/direct-writes.js';
 import { encodeNextId, idOf, NEXT_ID_KEY, nextIdOf, recordOf } from '../kv/collections/elements.js';
 import type { ElementChanges, ElementReader } from '../kv/collections/elements.js';
 import type { ElementAccess } from '../kv/collections/open-collection.js';
+import { bytesOfBlock, RecordLoader, type LoadTarget, type RecordBlock, type RecordLoad } from '../kv/collections/record-load.js';
 import { Overlay } from '../kv/overlay.js';
 import { STAGED_CHANGE_HEAP_BYTES, SURCHARGE, WORK, type Budget } from './budget.js';
 import { ReadAhead } from './read-ahead.js';
@@ -17,6 +18,8 @@ const BYTES_PER_UNIT = 128;
 /** The bytes of values at which a batch that is read ahead ends. */
 const AHEAD_BYTES_MAX = 1024 * 1024;
 const NO_ID = -1;
+/** The measured cost of a record of a load, until it is in the memtable. */
+const LOADED_RECORD_WORK = 150;
 
 interface Request {
   readonly budget: Budget;
@@ -106,9 +109,11 @@ export class MeteredElements implements ElementAccess {
 }
 
 /** The element map of a request that writes, with its staged changes. */
-export class StagedElements extends MeteredElements {
+export class StagedElements extends MeteredElements implements LoadTarget {
   /** The memory of the staged changes. */
   bytes = 0;
+  /** The loads by their ids, in the order of the calls; null until the first. They lie beneath `changes`. */
+  loads: Map<number, RecordLoad> | null = null;
   readonly direct: DirectWrites | null;
   readonly #changes = new SmallMap<string, Uint8Array | null>();
   readonly #onWrite: () => void;
@@ -123,6 +128,7 @@ export class StagedElements extends MeteredElements {
   #undo: Map<string, Uint8Array | null | undefined> | null = null;
   #savedBytes = 0;
   #savedMark = 0;
+  #savedLoads = 0;
 
   constructor(below: ElementReader, request: Request, nowMs: () => number, onWrite: () => void, direct?: DirectWrites) {
     super(below, request, nowMs);
@@ -137,15 +143,40 @@ export class StagedElements extends MeteredElements {
 
   protected override find(key: string, borrows: boolean): Uint8Array | null {
     const staged = this.#changes.get(key);
-    return staged === undefined ? super.find(key, borrows) : staged;
+    if (staged !== undefined) return staged;
+    const loaded = this.#loaded(key);
+    return loaded === undefined ? super.find(key, borrows) : (loaded.items.get(key) ?? null);
+  }
+
+  /** The load of the collection to which a key belongs. Nothing is stored beneath a load. */
+  #loaded(key: string): Overlay<Uint8Array> | undefined {
+    return this.loads?.get(idOf(key))?.indexed(({ length }) => this.budget.chargeLocal(SURCHARGE.indexedChange * length));
   }
 
   protected override above(start: string): readonly Overlay<Uint8Array>[] {
     const id = idOf(start);
     if (this.#changes.size === 0 || (id !== this.#lastId && this.#earlierIds?.has(id) !== true)) return [];
-    return [
-      (this.#indexed ??= new Overlay(false, this.#changes, () => this.budget.chargeLocal(SURCHARGE.indexedChange))),
-    ];
+    this.#indexed ??= new Overlay(false, this.#changes, () => this.budget.chargeLocal(SURCHARGE.indexedChange));
+    const loaded = this.#loaded(start);
+    return loaded === undefined ? [this.#indexed] : [this.#indexed, loaded];
+  }
+
+  loader(id: number): RecordLoader {
+    return new RecordLoader(id, this);
+  }
+
+  /** A block counts the memory of single changes, which its records become if a later call reads them. */
+  chargeBlock(block: RecordBlock): void {
+    this.bytes += bytesOfBlock(block, ELEMENT_CHANGE_BYTES);
+    this.#onWrite();
+    this.budget.retain(STAGED_CHANGE_HEAP_BYTES * block.length + block.keys.length);
+    this.budget.chargeLocal(LOADED_RECORD_WORK * block.length);
+    this.budget.chargeLocalBytes(bytesOfBlock(block, 0));
+  }
+
+  addLoad(load: RecordLoad): void {
+    (this.loads ??= new Map()).set(load.id, load);
+    this.readAhead = null;
   }
 
   override set(key: string, value: Uint8Array | null): void {
@@ -172,6 +203,7 @@ export class StagedElements extends MeteredElements {
     this.#wasEmpty = this.#changes.size === 0;
     this.#undo = null;
     this.#savedBytes = this.bytes;
+    this.#savedLoads = this.loads?.size ?? 0;
     this.#savedMark = this.direct?.mark ?? 0;
   }
 
@@ -182,6 +214,7 @@ export class StagedElements extends MeteredElements {
       if (value === undefined) this.#changes.delete(key);
       else this.#changes.set(key, value);
     }
+    if (this.loads !== null && this.loads.size > this.#savedLoads) this.loads = new Map([...this.loads].slice(0, this.#savedLoads));
     this.bytes = this.#savedBytes;
     this.readAhead = null;
     this.direct?.rollBack(this.#savedMark);

@@ -169,7 +169,7 @@ function storing(operation: SetOperation, event: string, lengthMin: LengthMin = 
     expectRecords(tx.budget, lengthMin(sets.map((set) => set?.length ?? 0)));
     const members = operation(sets);
     const destination = create(tx, args[0]);
-    for (const page of inPages(members)) destination.add(page);
+    destination.load(inPages(members));
     if (destination.length === 0) remove(tx, stringOf(args[0]));
     else tx.store(destination.collection, event);
     return destination.length;

@@ -9,7 +9,9 @@ import type { DirectWrites } from '../kv/collections/direct-writes.js';
 import type { ElementChanges, ElementReader } from '../kv/collections/elements.js';
 import { firstFieldExpiryOf, hasOnlyExpiredFields } from '../kv/collections/field-expiry.js';
 import { copyLiveFields, Hash } from '../kv/collections/hash.js';
+import { List } from '../kv/collections/list.js';
 import { OpenCollection, type ElementAccess } from '../kv/collections/open-collection.js';
+import type { RecordLoad } from '../kv/collections/record-load.js';
 import { PAGED_STRINGS_LEVEL } from '../kv/feature-level.js';
 import { CHANGE_BYTES, Overlay } from '../kv/overlay.js';
 import { lengthOf, PAGE_BYTES, pagedItem, PagedString, type Patch } from '../kv/paged-string.js';
@@ -272,6 +274,7 @@ const EVENT_CLASSES: Readonly<Record<CollectionType, string>> = {
   stream: 't',
 };
 const NO_NAMES: readonly string[] = [];
+const NO_LOADS: readonly RecordLoad[] = [];
 const NO_ELEMENTS: ElementChanges = new Map();
 /** Keyspace events that one transaction keeps, about 30 MiB of heap. A script of level 0 can cause many millions. */
 export const EVENTS_MAX = 400_000;
@@ -469,6 +472,12 @@ export class StagedTransaction extends KeyWrites implements Transaction {
     return this.#elements?.changes ?? NO_ELEMENTS;
   }
 
+  /** Records of new collections, which precede `elementChanges`. */
+  get elementLoads(): readonly RecordLoad[] {
+    const loads = this.#elements?.loads ?? null;
+    return loads === null ? NO_LOADS : [...loads.values()];
+  }
+
   /** The names of the private records among `elementChanges`. */
   get privateChanges(): readonly string[] {
     if (this.#privateNames === null) return NO_NAMES;
@@ -578,6 +587,7 @@ export class StagedTransaction extends KeyWrites implements Transaction {
 
   #encodeCopy(from: KeyString, item: Item, type: CollectionType, to: KeyString): Uint8Array {
     const source = new OpenCollection(this.elementsOf(), from, type, item);
+    if (type === 'list') return source.encodeCopy(to, item, (onRecord) => new List(source).visitRecords(onRecord));
     const firstMs = firstFieldExpiryOf(item);
     if (firstMs === 0 || firstMs > expiryTimeOf(this)) return source.encodeCopy(to, item);
     // Only the live fields are copied, because millions of expired ones may not be reclaimed yet.

@@ -85,6 +85,9 @@ export const MERGE_AUTHORS_LEVEL = 9;
 /** The feature level from which the edit of a large string is charged by its pages (paged-string.ts). */
 export const PAGED_STRINGS_LEVEL = 9;
 
+/** The feature level from which a call that fills a new collection is charged by blocks (collections/record-load.ts). */
+export const RECORD_LOADS_LEVEL = 9;
+
 /** The highest feature level that changed a format. Commands may add levels (state-machine/supported-level.ts). */
 export const FORMAT_LEVEL = 9;
 

@@ -6,6 +6,7 @@ import type { BatchReader } from './batch-reader.js';
 import { Cache, type CacheBudget } from './cache.js';
 import { ElementStore } from './collections/element-store.js';
 import { FIRST_ID, type ElementChanges } from './collections/elements.js';
+import type { RecordLoad } from './collections/record-load.js';
 import { endOf, fieldsEndingKey, firstFieldExpiryOf, isExpired } from './collections/field-expiry.js';
 import { collectionId, PACKED } from './collections/header.js';
 import { renewSlabs } from './collections/record-slabs.js';
@@ -81,6 +82,8 @@ export interface CommandChanges {
   /** The new items; null is a deletion. */
   readonly changes: ReadonlyMap<KeyString, Item | null>;
   readonly elementChanges: ElementChanges;
+  /** Records of new collections, which precede `elementChanges`. */
+  readonly elementLoads?: readonly RecordLoad[];
   /** The change in the number of live keys, which the command knows from its lookups. */
   readonly sizeDelta: number;
   /** True if all keys are deleted before the changes apply. */
@@ -680,6 +683,7 @@ export class KvState implements KvReader {
     changes,
     clears,
     elementChanges,
+    elementLoads,
     expiredFields,
     privateChanges = NO_NAMES,
     sizeDelta,
@@ -692,6 +696,7 @@ export class KvState implements KvReader {
     const unlisted = deleted === null ? this.#pinKeys() : null;
     const firstNewId = this.elements.nextId;
     const oldPrivateIds = privateChanges.length === 0 ? null : this.#privateIds(privateChanges);
+    if (elementLoads !== undefined) for (const load of elementLoads) this.elements.load(load);
     if (elementChanges.size > 0) this.elements.commit(elementChanges);
     let orphans = firstNewId < this.elements.nextId ? idsIn(firstNewId, this.elements.nextId) : null;
     if (clears) {

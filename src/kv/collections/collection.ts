@@ -2,6 +2,7 @@ import type { CollectionType, KeyString } from '../types.js';
 import type { DirectWrites } from './direct-writes.js';
 import type { PairSpans } from './element-sink.js';
 import type { Meter } from './meter.js';
+import type { RecordLoader } from './record-load.js';
 
 /** The longest sub-key. With its prefix it stays below the store's limit for keys. */
 export const SUB_KEY_BYTES_MAX = 1024;
@@ -63,6 +64,11 @@ export interface Collection extends Meter {
   chargeRead(record: Uint8Array): void;
   set(subKey: SubKey, value: Uint8Array): void;
   delete(subKey: SubKey): void;
+  /**
+   * Unpacks a new collection that has no records yet, and returns a faster way than `set` to add many. Returns null, and
+   * changes nothing, if the call must use `set`. Only a collection that is certain to outgrow the packing bound may ask.
+   */
+  beginLoad(): RecordLoader | null;
   /**
    * Reads the first `limit` records of a range; fewer only if the range has no more. Unless the collection is packed, a
    * scan opens a cursor in each run of the store, which costs as much as ten or more point reads.

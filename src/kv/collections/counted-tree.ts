@@ -163,6 +163,18 @@ export class CountedTree {
     }
   }
 
+  /** Visits all records of the tree. These are point reads, which the cache serves, unlike a scan. */
+  visitRecords(onRecord: (subKey: SubKey, record: Uint8Array) => void): void {
+    const visit = (id: number, height: number): void => {
+      const node = this.#read(id, height);
+      onRecord(this.#keyOf(id), node);
+      for (let entry = 0; height > 0 && entry < entryCount(node); entry++) visit(childId(node, entry), height - 1);
+    };
+    const first = this.#collection.get(this.#prefix);
+    if (first !== null) onRecord(this.#prefix, first);
+    if (this.#anchor.height > 0) visit(this.#anchor.rootId, this.#anchor.height);
+  }
+
   /** Searches `count` elements from an index towards either end. Returns the index of the first equal one, or -1. */
   find(value: Uint8Array, from: number, count: number, reverse: boolean): number {
     const step = reverse ? -1 : 1;

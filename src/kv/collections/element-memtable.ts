@@ -1,6 +1,8 @@
+import type { KeyProbe } from '../../../native-like/key-table/index.js';
 import { Memtable } from '../memtable.js';
 import { PROGRESS_CHANGES } from '../overlay.js';
 import { MutableNode } from './mutable-node.js';
+import type { RecordBlock } from './record-load.js';
 import { detach, VIEW_BYTES_MAX } from './record-slabs.js';
 
 /** The number of new entries whose values are worth a block, up to the size of a slab's views. */
@@ -74,11 +76,7 @@ export class ElementMemtable extends Memtable<Uint8Array> {
 
   store(entry: number, value: MutableNode | Uint8Array | null): void {
     const values = this.#values;
-    if (2 * entry === this.#spans.length) {
-      const spans = new Int32Array(4 * entry + 8);
-      spans.set(this.#spans);
-      this.#spans = spans;
-    }
+    this.#reserveSpan(entry);
     const end = this.#spans[2 * entry + 1] as number;
     const replaced = end <= 0 && entry < values.length ? values[entry] : null;
     if (replaced !== null) this.#objects--;
@@ -91,6 +89,35 @@ export class ElementMemtable extends Memtable<Uint8Array> {
       this.#spans[2 * entry + 1] = LISTED;
       this.#overwritten.push(entry);
     }
+  }
+
+  #reserveSpan(entry: number): void {
+    if (2 * entry < this.#spans.length) return;
+    const spans = new Int32Array(4 * entry + 8);
+    spans.set(this.#spans);
+    this.#spans = spans;
+  }
+
+  /** Stores the records of a load, whose values stay in their block. */
+  adopt({ keyOffsets, keys, length, valueOffsets, values }: RecordBlock, probe: KeyProbe): void {
+    this.#settle(this.#takeNew([]), TINY.bytesMax);
+    for (let at = 0; at < length; at++) {
+      probe.setBytes(keys, keyOffsets[at] as number, keyOffsets[at + 1] as number);
+      // A light call that took the same id and failed has left tombstones (direct-writes.ts).
+      const found = this.find(probe);
+      if (found >= 0) {
+        this.store(found, values.subarray(valueOffsets[at], valueOffsets[at + 1]));
+        continue;
+      }
+      const entry = this.add(probe);
+      this.#reserveSpan(entry);
+      this.#values[entry] = values;
+      this.#firstNew = entry + 1;
+      this.#spans[2 * entry] = valueOffsets[at] as number;
+      this.#spans[2 * entry + 1] = valueOffsets[at + 1] as number;
+    }
+    this.#objects++;
+    this.writtenBytes += values.length - 1;
   }
 
   /** Copies the values that were stored since the last call out of their slabs (record-slabs.ts). */

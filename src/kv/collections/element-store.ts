@@ -11,6 +11,7 @@ import type { ElementChanges, ElementReader, ElementScan } from './elements.js';
 import { ElementMemtable } from './element-memtable.js';
 import type { Usage } from '../eviction/usage.js';
 import type { MutableNode } from './mutable-node.js';
+import { bytesOfBlock, forEachRecord, type RecordLoad } from './record-load.js';
 import { ScanCache } from './scan-cache.js';
 
 const ELEMENTS: LayerCodec<Uint8Array> = {
@@ -121,6 +122,20 @@ export class ElementStore implements ElementReader {
       if (++count % PROGRESS_CHANGES === 0) layers.onProgress?.();
     });
     if (changes.has(NEXT_ID_KEY)) this.#nextId = nextIdOf(this);
+  }
+
+  /** Writes the records of a load. The `commit` of the same command follows, and writes the collection's owner. */
+  load({ blocks }: RecordLoad): void {
+    const layers = this.#layers;
+    for (const block of blocks) {
+      // The usage of a cache counts each record.
+      if (this.usage !== null) forEachRecord(block, (key, value) => this.set(key, value));
+      else {
+        layers.active.adopt(block, layers.probe);
+        this.valueBytes += bytesOfBlock(block, 0);
+      }
+      layers.onProgress?.();
+    }
   }
 
   /** Writes a record other than the next id; null deletes it. */

@@ -18,6 +18,7 @@ import {
   type EntryPage,
 } from './member-table.js';
 import { expectRecords, HEAP, mapMetered } from './meter.js';
+import { LOADED_MEMBERS_MIN } from './record-load.js';
 import { sampleIndexes } from './sampling.js';
 
 const TABLE_PREFIX = 0;
@@ -122,6 +123,24 @@ export class Hash {
     }
     this.#onChange();
     return ordinal === null;
+  }
+
+  /** Fills an empty hash with distinct fields. The records equal those that `set` writes. */
+  load(fields: readonly Omit<HashEntry, 'tag'>[]): void {
+    const { collection } = this;
+    const isLoaded = fields.length >= LOADED_MEMBERS_MIN && fields.every(({ expiresAtMs }) => expiresAtMs === undefined);
+    const loader = isLoaded ? collection.beginLoad() : null;
+    if (loader === null) {
+      return this.batch(() => {
+        for (const { expiresAtMs, member, value } of fields) this.set(member, value, expiresAtMs);
+      });
+    }
+    for (const { member, value } of fields) {
+      collection.length++;
+      raiseHighWaterMarks(collection, Math.max(member.length, value.length));
+      this.#table.load(loader, member, value, this.#nextOrdinal());
+    }
+    loader.end();
   }
 
   /** Returns false if the field was absent. */

@@ -1,5 +1,5 @@
 /** A list is one positional CountedTree of its elements, from left to right. It uses no header fields. */
-import type { Collection } from './collection.js';
+import type { Collection, SubKey } from './collection.js';
 import { CountedTree, type TreeEdit } from './counted-tree.js';
 import type { ElementSink } from './element-sink.js';
 import { ALLOCATION_WORK, HEAP } from './meter.js';
@@ -40,6 +40,11 @@ export class List {
   /** Passes `count` elements from an index on to `sink`. */
   emit(sink: ElementSink, first: number, count: number): void {
     this.#tree.visit(first, count, false, (leaf, start, end) => sink.bytes(leaf, start, end));
+  }
+
+  /** Visits all records of the list. */
+  visitRecords(onRecord: (subKey: SubKey, record: Uint8Array) => void): void {
+    this.#tree.visitRecords(onRecord);
   }
 
   /** Yields the indexes of the elements that equal `value`, among the `count` elements nearest to one end. */

@@ -11,6 +11,7 @@ import {
   byteAt,
   latin1Slice,
   latin1ToBytes,
+  latin1Write,
   readVarint,
   varintSize,
   writeVarint,
@@ -24,6 +25,7 @@ import { recentString } from '../recent-strings.js';
 import type { Collection, SubKey, SubRecord } from './collection.js';
 import type { ByteSource, ElementSink, PairSpans } from './element-sink.js';
 import { HEAP, mapMetered } from './meter.js';
+import { copyBytes, type RecordLoader } from './record-load.js';
 import { allocateRecord } from './record-slabs.js';
 import { sampleIndexes } from './sampling.js';
 
@@ -79,6 +81,10 @@ export interface EntryPage<T = Entry> {
 
 const EMPTY = new Uint8Array(0);
 const reading: Cursor = { at: 0 };
+/** The sub-key that `MemberTable.load` has added last, from the first byte on. */
+export const loadedSubKey: Uint8Array = new Uint8Array(new ArrayBuffer(MEMBER_AT + INLINE_BYTES_MAX));
+/** The record of a short member with a short value, while `MemberTable.load` copies it. */
+const loadedRecord = new Uint8Array(new ArrayBuffer(1024));
 
 /** The table's user maintains `Collection.length` and the two high-water marks, on which paging and sampling rely. */
 export class MemberTable {
@@ -151,13 +157,24 @@ export class MemberTable {
 
   /** Adds or replaces a member without reading it. */
   set(member: Uint8Array, value: Uint8Array, tag = 0): void {
-    const isLong = member.length > INLINE_BYTES_MAX;
-    const memberBytes = isLong ? varintSize(member.length) + member.length : 0;
-    const record = allocateRecord(varintSize(tag) + memberBytes + value.length);
-    const at = writeVarint(record, 0, tag);
-    if (isLong) record.set(member, writeVarint(record, at, member.length));
-    record.set(value, at + memberBytes);
+    const record = encodeRecord(member, value, tag);
     this.#collection.set(this.subKeyOf(member), record);
+  }
+
+  /** Like `set`, for a new member of a load. Leaves its sub-key in `loadedSubKey`, and returns the length of that. */
+  load(loader: RecordLoader, member: Uint8Array, value: Uint8Array, tag: number): number {
+    if (member.length > INLINE_BYTES_MAX || varintSize(tag) + value.length > loadedRecord.length) {
+      const end = latin1Write(loadedSubKey, 0, this.subKeyOf(member));
+      loader.add(loadedSubKey, 0, end, encodeRecord(member, value, tag));
+      return end;
+    }
+    const end = copyBytes(member, 0, member.length, loadedSubKey, MEMBER_AT);
+    const position = keyHash(latin1Slice(loadedSubKey, MEMBER_AT, end), 0) & ~1;
+    loadedSubKey[0] = this.#prefix;
+    for (let at = 1; at < MEMBER_AT; at++) loadedSubKey[at] = position >>> (8 * (POSITION_BYTES - at));
+    const valueAt = writeVarint(loadedRecord, 0, tag);
+    loader.add(loadedSubKey, 0, end, loadedRecord, copyBytes(value, 0, value.length, loadedRecord, valueAt));
+    return end;
   }
 
   /** Deletes a member without reading it. */
@@ -326,6 +343,16 @@ export function raiseHighWaterMarks(collection: Collection, elementBytes: number
   if (elementBytes > collection.field(ELEMENT_BYTES_MAX_FIELD)) {
     collection.setField(ELEMENT_BYTES_MAX_FIELD, elementBytes);
   }
+}
+
+function encodeRecord(member: Uint8Array, value: Uint8Array, tag: number): Uint8Array {
+  const isLong = member.length > INLINE_BYTES_MAX;
+  const memberBytes = isLong ? varintSize(member.length) + member.length : 0;
+  const record = allocateRecord(varintSize(tag) + memberBytes + value.length);
+  const at = writeVarint(record, 0, tag);
+  if (isLong) record.set(member, writeVarint(record, at, member.length));
+  record.set(value, at + memberBytes);
+  return record;
 }
 
 function uint32At(text: string, at: number): number {

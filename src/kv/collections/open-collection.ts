@@ -1,15 +1,17 @@
 import { latin1ToBytes } from '../../../native-like/bytes/index.js';
 import { assert, assertDefined, InvariantViolation } from '../../base/assert.js';
+import { RECORD_LOADS_LEVEL } from '../feature-level.js';
 import { nameOfKey } from '../private-records.js';
 import { PREFIX, PREFIX_END, type KvBase } from '../records.js';
 import type { CollectionType, Item, KeyString, ValueRef } from '../types.js';
-import { SUB_KEY_BYTES_MAX, type Collection, type RecordRange, type SubKey, type SubRecord } from './collection.js';
+import { SUB_KEY_BYTES_MAX, type Collection, type ElementJournal, type RecordRange, type SubKey, type SubRecord } from './collection.js';
 import type { DirectWrites } from './direct-writes.js';
 import type { PairSpans } from './element-sink.js';
 import { ID_BYTES, prefixOf, type ElementScan } from './elements.js';
 import { decodeHeader, headerSize, PACKED, writeHeader, type Header } from './header.js';
 import { expectRecords, UNMETERED, type Meter } from './meter.js';
 import { PackedRecords } from './packed-records.js';
+import type { RecordLoader } from './record-load.js';
 import { allocateRecord } from './record-slabs.js';
 
 /**
@@ -48,7 +50,12 @@ export interface ElementAccess {
   set(key: string, value: Uint8Array | null): void;
   /** Takes the next unused id. */
   allocate(): number;
+  /** Begins the load of an id that the call has just taken. Absent unless the request stages its changes. */
+  loader?(id: number): RecordLoader;
 }
+
+/** Passes each record of a collection to `onRecord`, in any order. */
+export type RecordWalk = (onRecord: (subKey: SubKey, record: Uint8Array) => void) => void;
 
 const EMPTY: ValueRef = { source: Uint8Array.of(PACKED, 0, 0), start: 0, end: 3 };
 
@@ -61,6 +68,7 @@ export class OpenCollection implements Collection, Header {
   length: number;
   /** True until a collection that was created has been stored. */
   isNew: boolean;
+  declare journal?: ElementJournal;
   readonly #elements: ElementAccess;
   #packed: PackedRecords | null;
   /** The start of the collection's keys in the element map; empty while it is packed. */
@@ -158,6 +166,18 @@ export class OpenCollection implements Collection, Header {
     this.#change(subKey, null);
   }
 
+  beginLoad(): RecordLoader | null {
+    assert(this.isNew && this.#packed?.bytes === 0, 'only an empty collection is loaded');
+    // A journal may read the elements that the call has written so far.
+    if (this.journal !== undefined || !this.#canLoad) return null;
+    this.#unpack(this.#packed);
+    return this.#elements.loader?.(this.id) ?? null;
+  }
+
+  get #canLoad(): boolean {
+    return this.#elements.loader !== undefined && this.level >= RECORD_LOADS_LEVEL;
+  }
+
   #change(subKey: SubKey, value: Uint8Array | null): void {
     const packed = this.#packed;
     // V8 flattens each new concatenation in its runtime, which costs more than the lookup.
@@ -236,13 +256,38 @@ export class OpenCollection implements Collection, Header {
     return value;
   }
 
-  /** Encodes the value of a copy that belongs to the key `owner`. Unpacked records are copied one by one. */
-  encodeCopy(owner: KeyString, value: ValueRef): Uint8Array {
+  /**
+   * Encodes the value of a copy that belongs to the key `owner`. `walk` visits all unpacked records, if the type has a
+   * faster way than a scan.
+   */
+  encodeCopy(owner: KeyString, value: ValueRef, walk?: RecordWalk): Uint8Array {
     const copy = new OpenCollection(this.#elements, owner, this.type, value);
     if (this.#packed !== null) return copy.encode();
     // The other types keep many elements in one record.
     if (this.type !== 'list' && this.type !== 'stream') expectRecords(this, this.length);
     copy.#takeId(owner);
+    const loader = this.#canLoad ? this.#elements.loader?.(copy.id) : undefined;
+    if (loader === undefined) this.#copyEach(copy);
+    else {
+      if (walk === undefined) this.#scanInto(loader);
+      else walk((subKey, record) => loader.add(subKey, 0, subKey.length, record));
+      loader.end();
+    }
+    return copy.encode();
+  }
+
+  #scanInto(loader: RecordLoader): void {
+    const end = prefixOf(this.id + 1);
+    // The first start passes the owner record.
+    for (let start = this.#prefix; ; ) {
+      const records = this.#elements.scan({ start: `${start}\0`, end, ...COPIED_PAGE });
+      if (records.length === 0) return;
+      for (const [key, record] of records) loader.add((start = key), ID_BYTES, key.length, record);
+    }
+  }
+
+  /** The copy below RECORD_LOADS_LEVEL, whose charges are logged. */
+  #copyEach(copy: OpenCollection): void {
     for (let start: SubKey | null = ''; start !== null;) {
       const records = this.scan({ start, end: null, ...COPIED_PAGE });
       for (const [subKey, record] of records) {
@@ -251,7 +296,6 @@ export class OpenCollection implements Collection, Header {
       }
       start = records.length === 0 ? null : `${records.at(-1)?.[0]}\0`;
     }
-    return copy.encode();
   }
 }
 

@@ -24,12 +24,14 @@ import {
   chargeKept,
   ELEMENT_BYTES_MAX_FIELD,
   LENGTH_MAX_FIELD,
+  loadedSubKey,
   MEMBER_AT,
   MemberTable,
   raiseHighWaterMarks,
   type EntryPage,
 } from './member-table.js';
 import { HEAP, mapMetered, type Meter } from './meter.js';
+import { copyBytes, LOADED_MEMBERS_MIN, type RecordLoader } from './record-load.js';
 import { sampleIndexes } from './sampling.js';
 
 const TABLE_PREFIX = 0;
@@ -190,6 +192,18 @@ export class MemberSet {
     }
     slots.flush();
     return collection.length - before;
+  }
+
+  /** Fills an empty set with distinct members. The records equal those that `add` writes. */
+  load(pages: Iterable<readonly Uint8Array[]>): void {
+    let load: SetLoad | null = null;
+    for (const page of pages) {
+      const loader = this.length === 0 && page.length >= LOADED_MEMBERS_MIN ? this.collection.beginLoad() : null;
+      if (loader !== null) load = new SetLoad(this.collection, this.#table, loader);
+      if (load === null) this.add(page);
+      else load.add(loader === null ? page : withLeadingIntegersSorted(page));
+    }
+    load?.end();
   }
 
   /** Prepares a set of integers for another member. Redis converts it to a listpack in numeric order, if it is small now. */
@@ -367,6 +381,52 @@ export class MemberSet {
     }
     return first.#members((subKey) => !excluded.has(subKey) && probed.every((other) => other.get(subKey) === null));
   }
+}
+
+/** Writes the members and the slots of a new set in one pass. */
+class SetLoad {
+  readonly #collection: Collection;
+  readonly #table: MemberTable;
+  readonly #loader: RecordLoader;
+  readonly #chunk = new Uint8Array(CHUNK_SLOTS * (1 + loadedSubKey.length));
+  #chunkBytes = 0;
+
+  constructor(collection: Collection, table: MemberTable, loader: RecordLoader) {
+    this.#collection = collection;
+    this.#table = table;
+    this.#loader = loader;
+  }
+
+  add(members: readonly Uint8Array[]): void {
+    const collection = this.#collection;
+    let longest = 0;
+    for (const member of members) {
+      const subKeyBytes = this.#table.load(this.#loader, member, EMPTY, collection.length++);
+      this.#chunk[this.#chunkBytes] = subKeyBytes;
+      this.#chunkBytes = copyBytes(loadedSubKey, 0, subKeyBytes, this.#chunk, this.#chunkBytes + 1);
+      if (collection.length % CHUNK_SLOTS === 0) this.#endChunk();
+      const bytes = Math.max(1, member.length);
+      if (bytes > longest && integerOf(member) === null) longest = bytes;
+    }
+    raiseHighWaterMarks(collection, longest);
+  }
+
+  end(): void {
+    if (this.#chunkBytes > 0) this.#endChunk();
+    this.#loader.end();
+  }
+
+  #endChunk(): void {
+    const subKey = chunkKey(Math.floor((this.#collection.length - 1) / CHUNK_SLOTS));
+    this.#loader.add(subKey, 0, subKey.length, this.#chunk, this.#chunkBytes);
+    this.#chunkBytes = 0;
+  }
+}
+
+/** The order in which `MemberSet.add` leaves the first members of a set, when it converts a small set of integers. */
+function withLeadingIntegersSorted(members: readonly Uint8Array[]): readonly Uint8Array[] {
+  const integers = members.slice(0, LISTPACK_MAX.members).findIndex((member) => integerOf(member) === null);
+  return integers < 2 ? members : [...inIntsetOrder(members.slice(0, integers)), ...members.slice(integers)];
 }
 
 /** Groups members into bounded pages. */

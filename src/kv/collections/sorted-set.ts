@@ -21,6 +21,7 @@ import {
   type EntryPage,
 } from './member-table.js';
 import { expectRecords, HEAP, mapMetered, sortMetered, type Meter } from './meter.js';
+import { LOADED_MEMBERS_MIN, type RecordLoader } from './record-load.js';
 import { sampleIndexes } from './sampling.js';
 import { readShort } from './tree-node.js';
 
@@ -57,6 +58,8 @@ interface Move extends ScoredMember {
 }
 
 const EMPTY = new Uint8Array(0);
+/** The value of a member, until the table has copied it. */
+const encodedScore = new Uint8Array(SCORE_BYTES);
 const double = new DataView(new ArrayBuffer(SCORE_BYTES));
 
 /** Maintains the collection's length and high-water marks. A call uses one instance per collection. */
@@ -189,17 +192,20 @@ export class SortedSet {
   load(entries: readonly ScoredMember[]): void {
     const { collection } = this;
     SortedSet.expectLoad(collection, entries.length);
+    const loader = entries.length >= LOADED_MEMBERS_MIN ? collection.beginLoad() : null;
     collection.length = entries.length;
     for (const { member, score } of entries) {
       collection.journal?.beforeSet(member, score);
       collection.chargeLocal(WORK.element);
       raiseHighWaterMarks(collection, member.length);
     }
-    for (const { member, score } of entries) this.#setScore(member, score);
+    for (const { member, score } of entries) this.#setScore(member, score, loader);
     const elements = mapMetered(entries, collection, ELEMENT_HEAP_BYTES, ({ member, score }) =>
       elementOf(score, member),
     );
     this.#tree.insert(0, elements);
+    // A read after the end of a load would index it, and the tree reads its first record.
+    loader?.end();
   }
 
   /** Refuses a call that cannot load at least `length` members while it holds `heapBytes` for each. */
@@ -240,11 +246,13 @@ export class SortedSet {
     this.collection.journal?.onRemoved(member);
   }
 
-  #setScore(member: Uint8Array, given: number): void {
+  #setScore(member: Uint8Array, given: number, loader: RecordLoader | null = null): void {
     // A listpack stores a negative zero as the integer 0.
     const score = given === 0 && this.isListpack && !this.keepsNegativeZero ? 0 : given;
     if (Object.is(score, -0)) this.collection.setField(HAS_NEGATIVE_ZERO_FIELD, 1);
-    this.#table.set(member, encodeScore(score, new Uint8Array(SCORE_BYTES)));
+    encodeScore(score, encodedScore);
+    if (loader === null) this.#table.set(member, encodedScore);
+    else this.#table.load(loader, member, encodedScore, 0);
   }
 
   /** Applies insertions and removals to the tree in one pass. Those of the same element cancel each other. */

@@ -28,7 +28,7 @@ const SCANNED_RECORDS = 1024;
 
 type Staged = Pick<
   StagedTransaction,
-  'changes' | 'clears' | 'done' | 'elementChanges' | 'hasChanges' | 'leadMs' | 'nowMs' | 'privateChanges'
+  'changes' | 'clears' | 'done' | 'elementChanges' | 'elementLoads' | 'hasChanges' | 'leadMs' | 'nowMs' | 'privateChanges'
 >;
 type Stored = Pick<KeysBelow, 'elements' | 'find'> & { onProgress(): void };
 
@@ -92,18 +92,23 @@ function bytesOf(key: string, valueBytes: number | undefined): number {
   return valueBytes === undefined ? 0 : RECORD_BYTES + key.length + valueBytes;
 }
 
+/** A loaded record that a later call has changed counts twice, which errs on the safe side. */
+function loadedBytesOf(loads: Staged['elementLoads']): number {
+  return loads.reduce((sum, load) => sum + load.bytes(RECORD_BYTES), 0);
+}
+
 /** The bytes that a flush writes for the staged changes, tombstones included. */
-function writtenBytesOf({ changes, elementChanges }: Staged): number {
-  let bytes = 0;
+function writtenBytesOf({ changes, elementChanges, elementLoads }: Staged): number {
+  let bytes = loadedBytesOf(elementLoads);
   for (const [key, item] of changes) bytes += bytesOf(key, lengthOf(item) ?? 0);
   for (const [key, value] of elementChanges) bytes += bytesOf(key, value?.length ?? 0);
   return bytes;
 }
 
 /** The change of the stored data's size. Deleted collections are measured only until it is down to `enough`. */
-function growthOf({ changes, elementChanges }: Staged, stored: Stored, enough: number): number {
+function growthOf({ changes, elementChanges, elementLoads }: Staged, stored: Stored, enough: number): number {
   const released = new Set<number>();
-  let [growth, count] = [0, 0];
+  let [growth, count] = [loadedBytesOf(elementLoads), 0];
   for (const [key, item] of changes) {
     const before = stored.find(key);
     growth += bytesOf(key, lengthOf(item)) - bytesOf(key, lengthOf(before));

@@ -16,7 +16,7 @@ const FRAMING = { command: 8, limits: 8, call: 4, argument: 2 } as const;
 
 type Staged = Pick<
   StagedTransaction,
-  'changes' | 'clears' | 'done' | 'elementChanges' | 'events' | 'expiredFields' | 'hasChanges' | 'privateChanges'
+  'changes' | 'clears' | 'done' | 'elementChanges' | 'elementLoads' | 'events' | 'expiredFields' | 'hasChanges' | 'privateChanges'
 >;
 type Limits = Pick<Calls, 'keyBytes' | 'level' | 'valueBytes'>;
 
@@ -91,6 +91,8 @@ export class Effects {
     if (tx.privateChanges.length > 0) return false;
     // Members count expired fields as they remove them, and records do not tell those from deleted ones.
     if (tx.expiredFields > 0) return false;
+    // A load has far more bytes than the call that has made it.
+    if (tx.elementLoads.length > 0) return false;
     const { changes, done, events } = tx;
     if (events === null || events.length >= LEADER_EVENTS_MAX) return false;
     if (Math.max(done.length, changes.size + tx.elementChanges.size) > JOINS.changesMax) return false;

@@ -6,8 +6,9 @@ import { ELEMENT_CHANGE_BYTES } from '../../../commands/metered-elements.js';
 import { passesRewind } from '../../../commands/revert-calls.js';
 import { LEADER_EVENTS_MAX, type StagedTransaction } from '../../../commands/transaction.js';
 import { BatchReader } from '../../../kv/batch-reader.js';
-import { recordOf, type ElementReader } from '../../../kv/collections/elements.js';
+import { idOf, recordOf, type ElementReader } from '../../../kv/collections/elements.js';
 import { isExpired } from '../../../kv/collections/field-expiry.js';
+import type { RecordLoad } from '../../../kv/collections/record-load.js';
 import { renewSlabs } from '../../../kv/collections/record-slabs.js';
 import type { DecodedCommand } from '../../../kv/command-decoder.js';
 import { CommandFailure, contained } from '../../../kv/containment.js';
@@ -36,6 +37,8 @@ interface Layer {
   keys: Overlay<Item>;
   /** The changes to the element map; null if there are none. Released records stay, since ids are never reused. */
   elements: Overlay<Uint8Array> | null;
+  /** The records of new collections by their ids, beneath `elements`; null if there are none. */
+  loads: Map<number, RecordLoad> | null;
   /** The change in the number of live keys; counted from 0 if `keys` hides the layers below. */
   sizeDelta: number;
   /** Keys that the entry's lookups found expired. A lookup precedes every write. */
@@ -60,6 +63,7 @@ function emptyLayer(timeMs: number, downtimeMs = 0, isImporting = false, isRewin
     index,
     keys: new Overlay(),
     elements: null,
+    loads: null,
     sizeDelta: 0,
     expired: null,
     timeMs,
@@ -95,7 +99,8 @@ export class Projection {
     borrow: (key) => this.#record(key, true),
     scan: (range, above = []) => {
       const layers = this.#layers.flatMap(({ elements }) => elements ?? []).reverse();
-      return this.#applied.elements.scan(range, [...above, ...layers]);
+      const loaded = this.#layers.flatMap((layer) => this.#loaded(layer, range.start) ?? []);
+      return this.#applied.elements.scan(range, [...above, ...layers, ...loaded]);
     },
   };
 
@@ -107,10 +112,18 @@ export class Projection {
 
   #record(key: string, borrows: boolean): Uint8Array | null {
     for (let at = this.#layers.length - 1; at >= 0; at--) {
-      const value = (this.#layers[at] as Layer).elements?.items.get(key);
+      const layer = this.#layers[at] as Layer;
+      const value = layer.elements?.items.get(key);
       if (value !== undefined) return value;
+      const loaded = this.#loaded(layer, key);
+      if (loaded !== undefined) return loaded.items.get(key) ?? null;
     }
     return recordOf(this.#applied.elements, key, borrows);
+  }
+
+  /** A layer's load of the collection to which a key belongs. A scan that may meet a load stays within its collection. */
+  #loaded({ loads }: Layer, key: string): Overlay<Uint8Array> | undefined {
+    return loads?.get(idOf(key))?.indexed(this.onProgress);
   }
 
   /** The index of the topmost layer; 0 if there is none. */
@@ -276,7 +289,7 @@ export class Projection {
   }
 
   /** Adds the changes of one command to the topmost layer. */
-  commit({ changes, clears, elementChanges, hasChanges, privateChanges, sizeDelta }: StagedTransaction): void {
+  commit({ changes, clears, elementChanges, elementLoads, hasChanges, privateChanges, sizeDelta }: StagedTransaction): void {
     const top = this.#top;
     if (clears) {
       top.keys = new Overlay(true);
@@ -294,6 +307,10 @@ export class Projection {
         item?.pages?.takeNewBytes() ??
         Math.max(0, lengthOf(item) - (before?.type === undefined ? 0 : lengthOf(before)));
     });
+    for (const load of hasChanges ? elementLoads : []) {
+      (top.loads ??= new Map()).set(load.id, load);
+      bytes += load.bytes(ELEMENT_CHANGE_BYTES);
+    }
     if (hasChanges)
       elementChanges.forEach((value, key) => {
         if (++count % PROGRESS_CHANGES === 0) this.onProgress();

@@ -1,0 +1,158 @@
+/**
+ * The records with which one call fills a new collection, as COPY and SUNIONSTORE do. The collection's id is unused, so
+ * a record needs no lookup and replaces nothing. Records are therefore appended to blocks of bytes, which the transaction,
+ * the leader's projection and the memtable take over without an object or a map entry for each.
+ */
+import { latin1Slice, latin1Write } from '../../../native-like/bytes/index.js';
+import { Overlay } from '../overlay.js';
+import type { ByteSource } from './element-sink.js';
+import { ID_BYTES, prefixOf } from './elements.js';
+import { VIEW_BYTES_MAX } from './record-slabs.js';
+
+/** The bounds of a block. A view of one value pins all values of its block, and progress is reported between blocks. */
+const BLOCK = { records: 1024, bytes: 64 * 1024 } as const;
+/** Up to this length a copy loop beats TypedArray.set with its view. */
+const COPY_LOOP_BYTES = 48;
+
+/** From this many members, a hash, set or sorted set is certain to be unpacked, and too large for a change set. */
+export const LOADED_MEMBERS_MIN = 1024;
+
+/** Immutable records. Record `n` has the key `keys[keyOffsets[n] .. keyOffsets[n + 1])`, and its value likewise. */
+export interface RecordBlock {
+  readonly length: number;
+  /** Keys of the element map, with the id. */
+  readonly keys: Uint8Array;
+  readonly keyOffsets: Int32Array;
+  /** The first byte is unused, as in every block of an ElementMemtable. */
+  readonly values: Uint8Array;
+  readonly valueOffsets: Int32Array;
+}
+
+/** The finished load of one collection. Other changes of its records are later ones, and take precedence. */
+export class RecordLoad {
+  readonly id: number;
+  readonly blocks: readonly RecordBlock[];
+  #indexed: Overlay<Uint8Array> | null = null;
+
+  constructor(id: number, blocks: readonly RecordBlock[]) {
+    this.id = id;
+    this.blocks = blocks;
+  }
+
+  /** The bytes of all keys and values, plus `recordBytes` for each record. */
+  bytes(recordBytes: number): number {
+    return this.blocks.reduce((sum, block) => sum + bytesOfBlock(block, recordBytes), 0);
+  }
+
+  /** The records by key. Only a reader that precedes the commit pays for this index, and `onBlock` paces its building. */
+  indexed(onBlock: (block: RecordBlock) => void): Overlay<Uint8Array> {
+    if (this.#indexed !== null) return this.#indexed;
+    const indexed = new Overlay<Uint8Array>();
+    for (const block of this.blocks) {
+      onBlock(block);
+      forEachRecord(block, (key, value) => indexed.set(key, value));
+    }
+    return (this.#indexed = indexed);
+  }
+}
+
+/** The bytes of a block's keys and values, plus `recordBytes` for each record. */
+export function bytesOfBlock({ keys, length, values }: RecordBlock, recordBytes: number): number {
+  return keys.length + values.length - 1 + length * recordBytes;
+}
+
+export function forEachRecord(block: RecordBlock, visit: (key: string, value: Uint8Array) => void): void {
+  const { keyOffsets, keys, length, valueOffsets, values } = block;
+  for (let at = 0; at < length; at++) {
+    const key = latin1Slice(keys, keyOffsets[at] as number, keyOffsets[at + 1] as number);
+    visit(key, values.subarray(valueOffsets[at], valueOffsets[at + 1]));
+  }
+}
+
+/** The request that stages a load. */
+export interface LoadTarget {
+  /** Charges for a block. It may throw to end the call. */
+  chargeBlock(block: RecordBlock): void;
+  /** Stages a record that is too large for a block. */
+  set(key: string, value: Uint8Array): void;
+  addLoad(load: RecordLoad): void;
+}
+
+/** Builds a load. The sub-keys must be distinct and new, and no read finds them before `end`. */
+export class RecordLoader {
+  readonly #id: number;
+  readonly #prefix: string;
+  readonly #target: LoadTarget;
+  readonly #blocks: RecordBlock[] = [];
+  #length = 0;
+  readonly #keys = new Uint8Array(BLOCK.bytes);
+  readonly #keyOffsets = new Int32Array(BLOCK.records + 1);
+  readonly #values = new Uint8Array(BLOCK.bytes);
+  readonly #valueOffsets = new Int32Array(BLOCK.records + 1);
+
+  constructor(id: number, target: LoadTarget) {
+    this.#id = id;
+    this.#prefix = prefixOf(id);
+    this.#target = target;
+    this.#valueOffsets[0] = 1;
+  }
+
+  /**
+   * Adds the record whose sub-key is the span [start, end) of `subKey`, and whose value is the first `valueBytes` of `value`.
+   * A value of up to VIEW_BYTES_MAX bytes is copied. A larger one must not change afterwards.
+   */
+  add(subKey: ByteSource, start: number, end: number, value: Uint8Array, valueBytes: number = value.length): void {
+    if (valueBytes > VIEW_BYTES_MAX) {
+      const text = typeof subKey === 'string' ? subKey.slice(start, end) : latin1Slice(subKey, start, end);
+      return this.#target.set(this.#prefix + text, value.subarray(0, valueBytes));
+    }
+    const keyBytes = ID_BYTES + end - start;
+    if (!this.#hasRoom(keyBytes, valueBytes)) this.#seal();
+    const keyAt = this.#keyOffsets[this.#length] as number;
+    const valueAt = this.#valueOffsets[this.#length] as number;
+    const keys = this.#keys;
+    latin1Write(keys, keyAt, this.#prefix);
+    if (typeof subKey === 'string') latin1Write(keys, keyAt + ID_BYTES, subKey.slice(start, end));
+    else copyBytes(subKey, start, end, keys, keyAt + ID_BYTES);
+    copyBytes(value, 0, valueBytes, this.#values, valueAt);
+    this.#keyOffsets[++this.#length] = keyAt + keyBytes;
+    this.#valueOffsets[this.#length] = valueAt + valueBytes;
+  }
+
+  /** Stages the records. */
+  end(): void {
+    if (this.#length > 0) this.#seal();
+    this.#target.addLoad(new RecordLoad(this.#id, this.#blocks));
+  }
+
+  #hasRoom(keyBytes: number, valueBytes: number): boolean {
+    const length = this.#length;
+    return (
+      length < BLOCK.records &&
+      (this.#keyOffsets[length] as number) + keyBytes <= BLOCK.bytes &&
+      (this.#valueOffsets[length] as number) + valueBytes <= BLOCK.bytes
+    );
+  }
+
+  #seal(): void {
+    const length = this.#length;
+    const block: RecordBlock = {
+      length,
+      keys: this.#keys.slice(0, this.#keyOffsets[length]),
+      keyOffsets: this.#keyOffsets.slice(0, length + 1),
+      values: this.#values.slice(0, this.#valueOffsets[length]),
+      valueOffsets: this.#valueOffsets.slice(0, length + 1),
+    };
+    this.#length = 0;
+    this.#blocks.push(block);
+    this.#target.chargeBlock(block);
+  }
+}
+
+/** Copies the span [start, end) of `source`, and returns the position after it in `target`. */
+export function copyBytes(source: Uint8Array, start: number, end: number, target: Uint8Array, at: number): number {
+  if (end - start === source.length) target.set(source, at);
+  else if (end - start > COPY_LOOP_BYTES) target.set(source.subarray(start, end), at);
+  else for (let from = start, to = at; from < end;) target[to++] = source[from++] as number;
+  return at + end - start;
+}
