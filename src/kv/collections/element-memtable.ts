@@ -98,24 +98,19 @@ export class ElementMemtable extends Memtable<Uint8Array> {
     this.#spans = spans;
   }
 
-  /** Stores the records of a load, whose values stay in their block. */
+  /** Stores the records of a load, whose values stay in their block. An existing entry is a later change, and stays. */
   adopt({ keyOffsets, keys, length, valueOffsets, values }: RecordBlock, probe: KeyProbe): void {
     this.#settle(this.#takeNew([]), TINY.bytesMax);
     for (let at = 0; at < length; at++) {
       probe.setBytes(keys, keyOffsets[at] as number, keyOffsets[at + 1] as number);
-      // A light call that took the same id and failed has left tombstones (direct-writes.ts).
-      const found = this.find(probe);
-      if (found >= 0) {
-        this.store(found, values.subarray(valueOffsets[at], valueOffsets[at + 1]));
-        continue;
-      }
+      if (this.find(probe) >= 0) continue;
       const entry = this.add(probe);
       this.#reserveSpan(entry);
       this.#values[entry] = values;
-      this.#firstNew = entry + 1;
       this.#spans[2 * entry] = valueOffsets[at] as number;
       this.#spans[2 * entry + 1] = valueOffsets[at + 1] as number;
     }
+    this.#firstNew = this.#values.length;
     this.#objects++;
     this.writtenBytes += values.length - 1;
   }

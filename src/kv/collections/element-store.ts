@@ -3,15 +3,16 @@ import { Cache, type CacheBudget } from '../cache.js';
 import { localError } from '../containment.js';
 import type { LayerCursor } from '../layer-cursor.js';
 import { Layers, type LayerCodec } from '../layers.js';
+import { RECORD_BYTES } from '../memtable.js';
 import { PROGRESS_CHANGES, type Overlay } from '../overlay.js';
 import { PREFIX, PREFIX_END, type FrozenRecords, type KvBase } from '../records.js';
 import type { SubRecord } from './collection.js';
-import { FIRST_ID, NEXT_ID_KEY, nextIdOf, prefixOf } from './elements.js';
+import { FIRST_ID, idOf, NEXT_ID_KEY, nextIdOf, prefixOf } from './elements.js';
 import type { ElementChanges, ElementReader, ElementScan } from './elements.js';
 import { ElementMemtable } from './element-memtable.js';
 import type { Usage } from '../eviction/usage.js';
 import type { MutableNode } from './mutable-node.js';
-import { bytesOfBlock, forEachRecord, type RecordLoad } from './record-load.js';
+import { forEachRecord, type RecordLoad } from './record-load.js';
 import { ScanCache } from './scan-cache.js';
 
 const ELEMENTS: LayerCodec<Uint8Array> = {
@@ -20,6 +21,10 @@ const ELEMENTS: LayerCodec<Uint8Array> = {
   encode: (value) => value,
   decode: (_key, record) => record,
 };
+
+/** The bounds of the loads that wait. A freeze or a read adopts this many records in about ten milliseconds. */
+const WAITING_RECORDS_MAX = 65_536;
+const WAITING_LOADS_MAX = 64;
 
 /** The size of a record in the cache. A closure of the constructor would let the cache budget retain the store. */
 function bytesOf({ length }: Uint8Array): number {
@@ -36,6 +41,14 @@ export class ElementStore implements ElementReader {
   usage: Usage | null = null;
   readonly #layers: Layers<Uint8Array, ElementMemtable>;
   readonly #scans: ScanCache | undefined;
+  /**
+   * The loads that belong to the active memtable, but are not in its table yet, by their ids. A stored result is often
+   * replaced or deleted before the next checkpoint, and only one replica reads it meanwhile.
+   */
+  readonly #waiting = new Map<number, RecordLoad>();
+  #waitingRecords = 0;
+  /** The bytes that a flush writes for those loads. */
+  #waitingBytes = 0;
   #nextId: number;
   /** The first id of which the checkpoint has no record. */
   #firstUnflushedId: number;
@@ -48,7 +61,9 @@ export class ElementStore implements ElementReader {
     this.#firstUnflushedId = this.#nextId = nextIdOf({ get: (key) => this.#layers.peek(key) });
   }
 
+  /** The layers with all records. Unless `usage` is set, a later load may be missing from them. */
   get layers(): Layers<Uint8Array> {
+    this.#adoptAll();
     return this.#layers;
   }
 
@@ -67,7 +82,7 @@ export class ElementStore implements ElementReader {
 
   /** The number of changes in the memtables. */
   get changes(): number {
-    return this.#layers.changes;
+    return this.#layers.changes + this.#waitingRecords;
   }
 
   get heapBytes(): number {
@@ -75,10 +90,11 @@ export class ElementStore implements ElementReader {
   }
 
   get flushBytes(): number {
-    return this.#layers.flushBytes;
+    return this.#layers.flushBytes + this.#waitingBytes;
   }
 
   get(key: string): Uint8Array | null {
+    this.#adoptFor(key);
     try {
       return this.#layers.find(key);
     } catch (error) {
@@ -94,6 +110,7 @@ export class ElementStore implements ElementReader {
 
   /** The record in the active memtable; undefined if the layers below decide. */
   activeValue(key: string): Uint8Array | null | undefined {
+    this.#adoptFor(key);
     return this.active.get(this.#layers.probe.setText(key));
   }
 
@@ -103,6 +120,7 @@ export class ElementStore implements ElementReader {
   }
 
   scan(range: ElementScan, above: readonly Overlay<Uint8Array>[] = []): SubRecord[] {
+    this.#adoptWithin(range);
     const scan = (): SubRecord[] =>
       readRecords(() => this.#layers.cursor(range.start, range.end, range.reverse, above), range);
     const cache = range.isCached === true && above.length === 0 ? this.#scans : undefined;
@@ -125,16 +143,55 @@ export class ElementStore implements ElementReader {
   }
 
   /** Writes the records of a load. The `commit` of the same command follows, and writes the collection's owner. */
-  load({ blocks }: RecordLoad): void {
+  load(load: RecordLoad): void {
     const layers = this.#layers;
-    for (const block of blocks) {
-      // The usage of a cache counts each record.
-      if (this.usage !== null) forEachRecord(block, (key, value) => this.set(key, value));
-      else {
-        layers.active.adopt(block, layers.probe);
-        this.valueBytes += bytesOfBlock(block, 0);
+    // The usage of a cache counts each record. An owner is left by a light call that took the id and failed (direct-writes.ts).
+    if (this.usage !== null || layers.isChanged(layers.probe.setText(prefixOf(load.id)))) {
+      for (const block of load.blocks) {
+        forEachRecord(block, (key, value) => this.set(key, value));
+        layers.onProgress?.();
       }
+      return;
+    }
+    this.#waiting.set(load.id, load);
+    this.#countWaiting(load, 1);
+    this.valueBytes += load.bytes(0);
+    if (this.#waitingRecords > WAITING_RECORDS_MAX || this.#waiting.size > WAITING_LOADS_MAX) this.#adoptAll();
+  }
+
+  #countWaiting(load: RecordLoad, sign: 1 | -1): void {
+    this.#waitingRecords += sign * load.length;
+    this.#waitingBytes += sign * load.bytes(RECORD_BYTES);
+  }
+
+  #takeWaiting(load: RecordLoad): void {
+    this.#waiting.delete(load.id);
+    this.#countWaiting(load, -1);
+  }
+
+  #adopt(load: RecordLoad): void {
+    const layers = this.#layers;
+    this.#takeWaiting(load);
+    for (const block of load.blocks) {
+      layers.active.adopt(block, layers.probe);
       layers.onProgress?.();
+    }
+  }
+
+  #adoptAll(): void {
+    for (const load of this.#waiting.values()) this.#adopt(load);
+  }
+
+  /** Precedes each read of a record. A write needs no adoption, because it takes precedence over the load. */
+  #adoptFor(key: string): void {
+    const load = this.#waitingRecords === 0 ? undefined : this.#waiting.get(idOf(key));
+    if (load !== undefined) this.#adopt(load);
+  }
+
+  #adoptWithin({ end, start }: ElementScan): void {
+    if (this.#waitingRecords === 0) return;
+    for (const load of this.#waiting.values()) {
+      if (start < prefixOf(load.id + 1) && (end === null || prefixOf(load.id) < end)) this.#adopt(load);
     }
   }
 
@@ -178,6 +235,11 @@ export class ElementStore implements ElementReader {
   /** Deletes the records of the ids in [from, to), in constant time. */
   release(from: number, to = from + 1): void {
     this.hasDeletes = true;
+    for (const load of this.#waiting.values()) {
+      if (load.id < from || load.id >= to) continue;
+      this.#takeWaiting(load);
+      this.valueBytes -= load.bytes(0);
+    }
     if (to === from + 1) this.usage?.release(from); // Only a flush releases more, and clears the usage.
     if (to === from + 1) this.#scans?.invalidate(prefixOf(from));
     else this.#scans?.clear();
@@ -185,6 +247,7 @@ export class ElementStore implements ElementReader {
   }
 
   freeze(): FrozenRecords {
+    this.#adoptAll();
     this.detach();
     this.#atFreeze = { nextId: this.#nextId, valueBytes: this.valueBytes, hasDeletes: this.hasDeletes };
     this.valueBytes = 0;

@@ -3,7 +3,7 @@
  * a record needs no lookup and replaces nothing. Records are therefore appended to blocks of bytes, which the transaction,
  * the leader's projection and the memtable take over without an object or a map entry for each.
  */
-import { latin1Slice, latin1Write } from '../../../native-like/bytes/index.js';
+import { latin1Slice, latin1ToBytes, latin1Write } from '../../../native-like/bytes/index.js';
 import { Overlay } from '../overlay.js';
 import type { ByteSource } from './element-sink.js';
 import { ID_BYTES, prefixOf } from './elements.js';
@@ -32,11 +32,14 @@ export interface RecordBlock {
 export class RecordLoad {
   readonly id: number;
   readonly blocks: readonly RecordBlock[];
+  /** The number of records. */
+  readonly length: number;
   #indexed: Overlay<Uint8Array> | null = null;
 
   constructor(id: number, blocks: readonly RecordBlock[]) {
     this.id = id;
     this.blocks = blocks;
+    this.length = blocks.reduce((sum, { length }) => sum + length, 0);
   }
 
   /** The bytes of all keys and values, plus `recordBytes` for each record. */
@@ -78,23 +81,31 @@ export interface LoadTarget {
   addLoad(load: RecordLoad): void;
 }
 
+/** The buffers in which a block is built. */
+class Draft {
+  readonly keys = new Uint8Array(BLOCK.bytes);
+  readonly keyOffsets = new Int32Array(BLOCK.records + 1);
+  readonly values = new Uint8Array(BLOCK.bytes);
+  readonly valueOffsets = new Int32Array(BLOCK.records + 1).fill(1, 0, 1);
+}
+
+/** The draft of the last load that has ended, since fresh memory costs more than filling it. */
+let spareDraft: Draft | null = null;
+
 /** Builds a load. The sub-keys must be distinct and new, and no read finds them before `end`. */
 export class RecordLoader {
   readonly #id: number;
-  readonly #prefix: string;
+  readonly #prefix: Uint8Array;
   readonly #target: LoadTarget;
   readonly #blocks: RecordBlock[] = [];
   #length = 0;
-  readonly #keys = new Uint8Array(BLOCK.bytes);
-  readonly #keyOffsets = new Int32Array(BLOCK.records + 1);
-  readonly #values = new Uint8Array(BLOCK.bytes);
-  readonly #valueOffsets = new Int32Array(BLOCK.records + 1);
+  readonly #draft = spareDraft ?? new Draft();
 
   constructor(id: number, target: LoadTarget) {
     this.#id = id;
-    this.#prefix = prefixOf(id);
+    this.#prefix = latin1ToBytes(prefixOf(id));
     this.#target = target;
-    this.#valueOffsets[0] = 1;
+    spareDraft = null;
   }
 
   /**
@@ -104,44 +115,47 @@ export class RecordLoader {
   add(subKey: ByteSource, start: number, end: number, value: Uint8Array, valueBytes: number = value.length): void {
     if (valueBytes > VIEW_BYTES_MAX) {
       const text = typeof subKey === 'string' ? subKey.slice(start, end) : latin1Slice(subKey, start, end);
-      return this.#target.set(this.#prefix + text, value.subarray(0, valueBytes));
+      return this.#target.set(prefixOf(this.#id) + text, value.subarray(0, valueBytes));
     }
     const keyBytes = ID_BYTES + end - start;
     if (!this.#hasRoom(keyBytes, valueBytes)) this.#seal();
-    const keyAt = this.#keyOffsets[this.#length] as number;
-    const valueAt = this.#valueOffsets[this.#length] as number;
-    const keys = this.#keys;
-    latin1Write(keys, keyAt, this.#prefix);
+    const { keyOffsets, keys, valueOffsets, values } = this.#draft;
+    const keyAt = keyOffsets[this.#length] as number;
+    const valueAt = valueOffsets[this.#length] as number;
+    for (let at = 0; at < ID_BYTES; at++) keys[keyAt + at] = this.#prefix[at] as number;
     if (typeof subKey === 'string') latin1Write(keys, keyAt + ID_BYTES, subKey.slice(start, end));
     else copyBytes(subKey, start, end, keys, keyAt + ID_BYTES);
-    copyBytes(value, 0, valueBytes, this.#values, valueAt);
-    this.#keyOffsets[++this.#length] = keyAt + keyBytes;
-    this.#valueOffsets[this.#length] = valueAt + valueBytes;
+    copyBytes(value, 0, valueBytes, values, valueAt);
+    keyOffsets[++this.#length] = keyAt + keyBytes;
+    valueOffsets[this.#length] = valueAt + valueBytes;
   }
 
-  /** Stages the records. */
+  /** Stages the records. The loader must not be used afterwards. */
   end(): void {
     if (this.#length > 0) this.#seal();
+    spareDraft = this.#draft;
     this.#target.addLoad(new RecordLoad(this.#id, this.#blocks));
   }
 
   #hasRoom(keyBytes: number, valueBytes: number): boolean {
+    const { keyOffsets, valueOffsets } = this.#draft;
     const length = this.#length;
     return (
       length < BLOCK.records &&
-      (this.#keyOffsets[length] as number) + keyBytes <= BLOCK.bytes &&
-      (this.#valueOffsets[length] as number) + valueBytes <= BLOCK.bytes
+      (keyOffsets[length] as number) + keyBytes <= BLOCK.bytes &&
+      (valueOffsets[length] as number) + valueBytes <= BLOCK.bytes
     );
   }
 
   #seal(): void {
+    const { keyOffsets, keys, valueOffsets, values } = this.#draft;
     const length = this.#length;
     const block: RecordBlock = {
       length,
-      keys: this.#keys.slice(0, this.#keyOffsets[length]),
-      keyOffsets: this.#keyOffsets.slice(0, length + 1),
-      values: this.#values.slice(0, this.#valueOffsets[length]),
-      valueOffsets: this.#valueOffsets.slice(0, length + 1),
+      keys: keys.slice(0, keyOffsets[length]),
+      keyOffsets: keyOffsets.slice(0, length + 1),
+      values: values.slice(0, valueOffsets[length]),
+      valueOffsets: valueOffsets.slice(0, length + 1),
     };
     this.#length = 0;
     this.#blocks.push(block);

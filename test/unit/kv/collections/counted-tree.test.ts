@@ -36,6 +36,10 @@ class Records implements Collection {
     return value;
   }
 
+  beginLoad(): null {
+    return null;
+  }
+
   borrow(subKey: SubKey): Uint8Array | null {
     return this.get(subKey);
   }
