@@ -6,7 +6,7 @@ import type { DirectWrites } from '../kv/collections/direct-writes.js';
 import { encodeNextId, idOf, NEXT_ID_KEY, nextIdOf, recordOf } from '../kv/collections/elements.js';
 import type { ElementChanges, ElementReader } from '../kv/collections/elements.js';
 import type { ElementAccess } from '../kv/collections/open-collection.js';
-import { bytesOfBlock, RecordLoader, type LoadTarget, type RecordBlock, type RecordLoad } from '../kv/collections/record-load.js';
+import { RecordLoader, type LoadTarget, type RecordLoad } from '../kv/collections/record-load.js';
 import { Overlay } from '../kv/overlay.js';
 import { STAGED_CHANGE_HEAP_BYTES, SURCHARGE, WORK, type Budget } from './budget.js';
 import { ReadAhead } from './read-ahead.js';
@@ -150,7 +150,7 @@ export class StagedElements extends MeteredElements implements LoadTarget {
 
   /** The load of the collection to which a key belongs. Nothing is stored beneath a load. */
   #loaded(key: string): Overlay<Uint8Array> | undefined {
-    return this.loads?.get(idOf(key))?.indexed(({ length }) => this.budget.chargeLocal(SURCHARGE.indexedChange * length));
+    return this.loads?.get(idOf(key))?.indexed((records) => this.budget.chargeLocal(SURCHARGE.indexedChange * records));
   }
 
   protected override above(start: string): readonly Overlay<Uint8Array>[] {
@@ -165,13 +165,13 @@ export class StagedElements extends MeteredElements implements LoadTarget {
     return new RecordLoader(id, this);
   }
 
-  /** A block counts the memory of single changes, which its records become if a later call reads them. */
-  chargeBlock(block: RecordBlock): void {
-    this.bytes += bytesOfBlock(block, ELEMENT_CHANGE_BYTES);
+  /** The records count as single changes, which they become if a later call reads them. */
+  chargeLoaded(records: number, keyBytes: number, valueBytes: number): void {
+    this.bytes += ELEMENT_CHANGE_BYTES * records + keyBytes + valueBytes;
     this.#onWrite();
-    this.budget.retain(STAGED_CHANGE_HEAP_BYTES * block.length + block.keys.length);
-    this.budget.chargeLocal(LOADED_RECORD_WORK * block.length);
-    this.budget.chargeLocalBytes(bytesOfBlock(block, 0));
+    this.budget.retain(STAGED_CHANGE_HEAP_BYTES * records + keyBytes);
+    this.budget.chargeLocal(LOADED_RECORD_WORK * records);
+    this.budget.chargeLocalBytes(keyBytes + valueBytes);
   }
 
   addLoad(load: RecordLoad): void {

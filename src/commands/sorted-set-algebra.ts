@@ -1,6 +1,5 @@
 /** Unions, intersections and differences of sorted sets. A plain set takes part with the score 1 for each member. */
-import { SegmentedMap } from '../base/segmented-map.js';
-import { identityHeapBytes, memberIdentity } from '../kv/collections/member-identity.js';
+import { MemberNumbers } from '../kv/collections/member-identity.js';
 import { ALLOCATION_WORK, HEAP, sortMetered } from '../kv/collections/meter.js';
 import { MemberSet } from '../kv/collections/set.js';
 import { SCORED_HEAP_BYTES, SortedSet, sortByScore, type ScoredMember } from '../kv/collections/sorted-set.js';
@@ -122,24 +121,19 @@ function smallestFirst(tx: Transaction, inputs: readonly Input[]): Input[] {
 }
 
 const union: Combine = (tx, { aggregate, inputs }) => {
-  const found = new SegmentedMap<string, { readonly member: Uint8Array; score: number }>();
+  const entries: { readonly member: Uint8Array; score: number }[] = [];
+  const numbers = new MemberNumbers(tx.budget);
   for (const { source, weight } of smallestFirst(tx, inputs)) {
     tx.budget.chargeLocal(ALLOCATION_WORK);
     for (const { member, score } of source.entries()) {
       tx.budget.charge(UNION_WORK);
       const weighted = withoutNaN(weight * score);
-      const identity = memberIdentity(member, tx.budget);
-      const entry = found.get(identity);
+      const entry = entries[numbers.numberOf(member)];
       if (entry === undefined) {
-        tx.budget.hold(identityHeapBytes(identity) + heldBytesOf(member));
-        found.set(identity, { member, score: weighted });
+        tx.budget.hold(heldBytesOf(member));
+        entries.push({ member, score: weighted });
       } else entry.score = aggregate(entry.score, weighted);
     }
-  }
-  const entries: ScoredMember[] = [];
-  for (const entry of found.values()) {
-    tx.budget.chargeLocal(UNION_WORK);
-    entries.push(entry);
   }
   return entries;
 };

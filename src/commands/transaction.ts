@@ -12,6 +12,7 @@ import { copyLiveFields, Hash } from '../kv/collections/hash.js';
 import { List } from '../kv/collections/list.js';
 import { OpenCollection, type ElementAccess } from '../kv/collections/open-collection.js';
 import type { RecordLoad } from '../kv/collections/record-load.js';
+import { SortedSet } from '../kv/collections/sorted-set.js';
 import { PAGED_STRINGS_LEVEL } from '../kv/feature-level.js';
 import { CHANGE_BYTES, Overlay } from '../kv/overlay.js';
 import { lengthOf, PAGE_BYTES, pagedItem, PagedString, type Patch } from '../kv/paged-string.js';
@@ -587,7 +588,8 @@ export class StagedTransaction extends KeyWrites implements Transaction {
 
   #encodeCopy(from: KeyString, item: Item, type: CollectionType, to: KeyString): Uint8Array {
     const source = new OpenCollection(this.elementsOf(), from, type, item);
-    if (type === 'list') return source.encodeCopy(to, item, (onRecord) => new List(source).visitRecords(onRecord));
+    if (type === 'list') return source.encodeCopy(to, item, (loader) => new List(source).copyTo(loader));
+    if (type === 'zset') return source.encodeCopy(to, item, (loader) => new SortedSet(source).copyTo(loader));
     const firstMs = firstFieldExpiryOf(item);
     if (firstMs === 0 || firstMs > expiryTimeOf(this)) return source.encodeCopy(to, item);
     // Only the live fields are copied, because millions of expired ones may not be reclaimed yet.

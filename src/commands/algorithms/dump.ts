@@ -5,8 +5,7 @@
  *
  * Collections are written in the plain encodings, which Redis converts to compact ones as it loads them.
  */
-import { SegmentedMap } from '../../base/segmented-map.js';
-import { identityHeapBytes, memberIdentity } from '../../kv/collections/member-identity.js';
+import { MemberNumbers } from '../../kv/collections/member-identity.js';
 import { HEAP, UNMETERED, type Meter } from '../../kv/collections/meter.js';
 import type { ScoredMember } from '../../kv/collections/sorted-set.js';
 import { DecodeError } from '../../kv/decode-error.js';
@@ -217,13 +216,9 @@ export function decodeCollectionDump(
     const value = { type: lazy.type, elements: [...lazy.elements] } as Exclude<DumpedCollection, DumpedStream>;
     check(value.elements.length > 0, 'an element');
     if (value.type === 'list') return value;
-    const members = new SegmentedMap<string, true>();
+    const members = new MemberNumbers(meter);
     if (value.type !== 'set') meter.hold(HEAP.object * value.elements.length);
-    for (const element of value.elements) {
-      const identity = memberIdentity('member' in element ? element.member : element, meter);
-      meter.hold(identityHeapBytes(identity));
-      members.set(identity, true);
-    }
+    for (const element of value.elements) members.numberOf('member' in element ? element.member : element);
     check(members.size === value.elements.length, 'distinct members');
     return value;
   });

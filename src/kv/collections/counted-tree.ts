@@ -15,6 +15,7 @@ import { assert, assertDefined } from '../../base/assert.js';
 import type { Collection, SubKey } from './collection.js';
 import type { DirectWrites } from './direct-writes.js';
 import { concatenated, HEAP } from './meter.js';
+import type { RecordLoader } from './record-load.js';
 import { Anchor, SOLE_LEAF } from './tree-anchor.js';
 import { insertAtEnd, moveInPlace, type TreeShape } from './tree-editor.js';
 import {
@@ -163,15 +164,17 @@ export class CountedTree {
     }
   }
 
-  /** Visits all records of the tree. These are point reads, which the cache serves, unlike a scan. */
-  visitRecords(onRecord: (subKey: SubKey, record: Uint8Array) => void): void {
+  /** Adds all records of the tree to a load. These are point reads, which the cache serves, unlike a scan. */
+  copyTo(loader: RecordLoader): void {
     const visit = (id: number, height: number): void => {
-      const node = this.#read(id, height);
-      onRecord(this.#keyOf(id), node);
+      const key = this.#keyOf(id);
+      // The load keeps the node, so it must not be borrowed.
+      const node = assertDefined(this.#collection.get(key), 'a node of a tree is missing');
+      loader.addStored(key, 0, node);
       for (let entry = 0; height > 0 && entry < entryCount(node); entry++) visit(childId(node, entry), height - 1);
     };
     const first = this.#collection.get(this.#prefix);
-    if (first !== null) onRecord(this.#prefix, first);
+    if (first !== null) loader.addStored(this.#prefix, 0, first);
     if (this.#anchor.height > 0) visit(this.#anchor.rootId, this.#anchor.height);
   }
 

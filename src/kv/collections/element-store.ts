@@ -12,7 +12,7 @@ import type { ElementChanges, ElementReader, ElementScan } from './elements.js';
 import { ElementMemtable } from './element-memtable.js';
 import type { Usage } from '../eviction/usage.js';
 import type { MutableNode } from './mutable-node.js';
-import { forEachRecord, type RecordLoad } from './record-load.js';
+import type { RecordLoad } from './record-load.js';
 import { ScanCache } from './scan-cache.js';
 
 const ELEMENTS: LayerCodec<Uint8Array> = {
@@ -147,21 +147,17 @@ export class ElementStore implements ElementReader {
     const layers = this.#layers;
     // The usage of a cache counts each record. An owner is left by a light call that took the id and failed (direct-writes.ts).
     if (this.usage !== null || layers.isChanged(layers.probe.setText(prefixOf(load.id)))) {
-      for (const block of load.blocks) {
-        forEachRecord(block, (key, value) => this.set(key, value));
-        layers.onProgress?.();
-      }
-      return;
+      return load.forEach((key, value) => this.set(key, value), () => layers.onProgress?.());
     }
     this.#waiting.set(load.id, load);
     this.#countWaiting(load, 1);
-    this.valueBytes += load.bytes(0);
     if (this.#waitingRecords > WAITING_RECORDS_MAX || this.#waiting.size > WAITING_LOADS_MAX) this.#adoptAll();
   }
 
   #countWaiting(load: RecordLoad, sign: 1 | -1): void {
     this.#waitingRecords += sign * load.length;
-    this.#waitingBytes += sign * load.bytes(RECORD_BYTES);
+    this.#waitingBytes += sign * (load.bytes + RECORD_BYTES * load.length);
+    this.valueBytes += sign * load.bytes;
   }
 
   #takeWaiting(load: RecordLoad): void {
@@ -174,8 +170,13 @@ export class ElementStore implements ElementReader {
     this.#takeWaiting(load);
     for (const block of load.blocks) {
       layers.active.adopt(block, layers.probe);
+      this.valueBytes += block.keys.length + block.values.length - 1;
       layers.onProgress?.();
     }
+    const storeUnlessChanged = (key: string, value: Uint8Array): void => {
+      if (layers.active.find(layers.probe.setText(key)) < 0) this.#store(layers.probe, value, value.length);
+    };
+    load.forEachShared(storeUnlessChanged, () => layers.onProgress?.());
   }
 
   #adoptAll(): void {
@@ -235,11 +236,7 @@ export class ElementStore implements ElementReader {
   /** Deletes the records of the ids in [from, to), in constant time. */
   release(from: number, to = from + 1): void {
     this.hasDeletes = true;
-    for (const load of this.#waiting.values()) {
-      if (load.id < from || load.id >= to) continue;
-      this.#takeWaiting(load);
-      this.valueBytes -= load.bytes(0);
-    }
+    for (const load of this.#waiting.values()) if (load.id >= from && load.id < to) this.#takeWaiting(load);
     if (to === from + 1) this.usage?.release(from); // Only a flush releases more, and clears the usage.
     if (to === from + 1) this.#scans?.invalidate(prefixOf(from));
     else this.#scans?.clear();

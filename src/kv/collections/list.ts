@@ -1,8 +1,9 @@
 /** A list is one positional CountedTree of its elements, from left to right. It uses no header fields. */
-import type { Collection, SubKey } from './collection.js';
+import type { Collection } from './collection.js';
 import { CountedTree, type TreeEdit } from './counted-tree.js';
 import type { ElementSink } from './element-sink.js';
 import { ALLOCATION_WORK, HEAP } from './meter.js';
+import type { RecordLoader } from './record-load.js';
 
 export type ListEnd = 'left' | 'right';
 
@@ -42,9 +43,9 @@ export class List {
     this.#tree.visit(first, count, false, (leaf, start, end) => sink.bytes(leaf, start, end));
   }
 
-  /** Visits all records of the list. */
-  visitRecords(onRecord: (subKey: SubKey, record: Uint8Array) => void): void {
-    this.#tree.visitRecords(onRecord);
+  /** Adds all records to the load of a copy. */
+  copyTo(loader: RecordLoader): void {
+    this.#tree.copyTo(loader);
   }
 
   /** Yields the indexes of the elements that equal `value`, among the `count` elements nearest to one end. */

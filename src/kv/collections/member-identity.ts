@@ -1,4 +1,6 @@
 import { latin1Slice } from '../../../native-like/bytes/index.js';
+import { KeyProbe, KeyTable } from '../../../native-like/key-table/index.js';
+import { SegmentedMap } from '../../base/segmented-map.js';
 import { sha256 } from '../../base/sha256.js';
 import { HEAP, type Meter } from './meter.js';
 import { LIMITS } from '../../base/limits.js';
@@ -17,6 +19,50 @@ export function memberIdentity(member: Uint8Array, meter: Meter): string {
 }
 
 /** The heap of an identity with its entry in a Map or Set. */
-export function identityHeapBytes({ length }: string): number {
+export function identityHeapBytes({ length }: string | Uint8Array): number {
   return HEAP.entry + HEAP.string + length;
+}
+
+/** The bounds of the members in a KeyTable. It grows in one step, which then takes a few milliseconds. */
+const TABLE = { members: 2 ** 18, memberBytes: 256 } as const;
+
+/** Numbers distinct members from 0, in the order of their arrival. Short ones need no string. Charges like `memberIdentity`. */
+export class MemberNumbers {
+  readonly #meter: Meter;
+  readonly #probe = new KeyProbe();
+  readonly #table = new KeyTable();
+  /** The number of each entry of the table. */
+  readonly #numbers: number[] = [];
+  readonly #others = new SegmentedMap<string, number>();
+  #size = 0;
+
+  constructor(meter: Meter) {
+    this.#meter = meter;
+  }
+
+  /** The number of distinct members so far. */
+  get size(): number {
+    return this.#size;
+  }
+
+  /** The number of a member; the previous `size` if the member is new. */
+  numberOf(member: Uint8Array): number {
+    const meter = this.#meter;
+    if (member.length <= TABLE.memberBytes) {
+      meter.chargeLocal(LOOKUP_WORK + Math.floor(member.length / HASHED_BYTES_PER_UNIT));
+      const entry = this.#table.find(this.#probe.setBytes(member, 0, member.length));
+      if (entry >= 0) return this.#numbers[entry] as number;
+      if (this.#table.size < TABLE.members) {
+        meter.hold(identityHeapBytes(member));
+        this.#numbers[this.#table.add(this.#probe)] = this.#size;
+        return this.#size++;
+      }
+    }
+    const identity = memberIdentity(member, meter);
+    const known = this.#others.get(identity);
+    if (known !== undefined) return known;
+    meter.hold(identityHeapBytes(identity));
+    this.#others.set(identity, this.#size);
+    return this.#size++;
+  }
 }

@@ -54,8 +54,8 @@ export interface ElementAccess {
   loader?(id: number): RecordLoader;
 }
 
-/** Passes each record of a collection to `onRecord`, in any order. */
-export type RecordWalk = (onRecord: (subKey: SubKey, record: Uint8Array) => void) => void;
+/** Adds all records of a collection to a load. */
+export type RecordWalk = (loader: RecordLoader) => void;
 
 const EMPTY: ValueRef = { source: Uint8Array.of(PACKED, 0, 0), start: 0, end: 3 };
 
@@ -257,7 +257,7 @@ export class OpenCollection implements Collection, Header {
   }
 
   /**
-   * Encodes the value of a copy that belongs to the key `owner`. `walk` visits all unpacked records, if the type has a
+   * Encodes the value of a copy that belongs to the key `owner`. `walk` copies the unpacked records, if the type has a
    * faster way than a scan.
    */
   encodeCopy(owner: KeyString, value: ValueRef, walk?: RecordWalk): Uint8Array {
@@ -270,7 +270,7 @@ export class OpenCollection implements Collection, Header {
     if (loader === undefined) this.#copyEach(copy);
     else {
       if (walk === undefined) this.#scanInto(loader);
-      else walk((subKey, record) => loader.add(subKey, 0, subKey.length, record));
+      else walk(loader);
       loader.end();
     }
     return copy.encode();
@@ -282,7 +282,7 @@ export class OpenCollection implements Collection, Header {
     for (let start = this.#prefix; ; ) {
       const records = this.#elements.scan({ start: `${start}\0`, end, ...COPIED_PAGE });
       if (records.length === 0) return;
-      for (const [key, record] of records) loader.add((start = key), ID_BYTES, key.length, record);
+      for (const [key, record] of records) loader.addStored((start = key), ID_BYTES, record);
     }
   }
 

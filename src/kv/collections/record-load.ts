@@ -5,12 +5,15 @@
  */
 import { latin1Slice, latin1ToBytes, latin1Write } from '../../../native-like/bytes/index.js';
 import { Overlay } from '../overlay.js';
+import type { SubRecord } from './collection.js';
 import type { ByteSource } from './element-sink.js';
 import { ID_BYTES, prefixOf } from './elements.js';
 import { VIEW_BYTES_MAX } from './record-slabs.js';
 
 /** The bounds of a block. A view of one value pins all values of its block, and progress is reported between blocks. */
 const BLOCK = { records: 1024, bytes: 64 * 1024 } as const;
+/** A stored value of this size, such as a tree node, is copied only if its load reaches the memtable. */
+const SHARED_BYTES_MIN = 512;
 /** Up to this length a copy loop beats TypedArray.set with its view. */
 const COPY_LOOP_BYTES = 48;
 
@@ -31,53 +34,51 @@ export interface RecordBlock {
 /** The finished load of one collection. Other changes of its records are later ones, and take precedence. */
 export class RecordLoad {
   readonly id: number;
-  readonly blocks: readonly RecordBlock[];
+  readonly blocks: RecordBlock[] = [];
+  /** The records that are in no block, because their values are worth an object. Their keys include the id. */
+  readonly shared: SubRecord[] = [];
   /** The number of records. */
-  readonly length: number;
+  length = 0;
+  /** The bytes of all keys and values. */
+  bytes = 0;
   #indexed: Overlay<Uint8Array> | null = null;
 
-  constructor(id: number, blocks: readonly RecordBlock[]) {
+  constructor(id: number) {
     this.id = id;
-    this.blocks = blocks;
-    this.length = blocks.reduce((sum, { length }) => sum + length, 0);
   }
 
-  /** The bytes of all keys and values, plus `recordBytes` for each record. */
-  bytes(recordBytes: number): number {
-    return this.blocks.reduce((sum, block) => sum + bytesOfBlock(block, recordBytes), 0);
+  /** Visits all records. `onProgress` precedes every few milliseconds of work. */
+  forEach(visit: (key: string, value: Uint8Array) => void, onProgress: (records: number) => void): void {
+    for (const { keyOffsets, keys, length, valueOffsets, values } of this.blocks) {
+      onProgress(length);
+      for (let at = 0; at < length; at++) {
+        const key = latin1Slice(keys, keyOffsets[at] as number, keyOffsets[at + 1] as number);
+        visit(key, values.subarray(valueOffsets[at], valueOffsets[at + 1]));
+      }
+    }
+    this.forEachShared(visit, onProgress);
   }
 
-  /** The records by key. Only a reader that precedes the commit pays for this index, and `onBlock` paces its building. */
-  indexed(onBlock: (block: RecordBlock) => void): Overlay<Uint8Array> {
+  forEachShared(visit: (key: string, value: Uint8Array) => void, onProgress: (records: number) => void): void {
+    for (const [at, [key, value]] of this.shared.entries()) {
+      if (at % BLOCK.records === 0) onProgress(Math.min(BLOCK.records, this.shared.length - at));
+      visit(key, value);
+    }
+  }
+
+  /** The records by key. Only a reader that precedes the commit pays for this index. */
+  indexed(onProgress: (records: number) => void): Overlay<Uint8Array> {
     if (this.#indexed !== null) return this.#indexed;
     const indexed = new Overlay<Uint8Array>();
-    for (const block of this.blocks) {
-      onBlock(block);
-      forEachRecord(block, (key, value) => indexed.set(key, value));
-    }
+    this.forEach((key, value) => indexed.set(key, value), onProgress);
     return (this.#indexed = indexed);
-  }
-}
-
-/** The bytes of a block's keys and values, plus `recordBytes` for each record. */
-export function bytesOfBlock({ keys, length, values }: RecordBlock, recordBytes: number): number {
-  return keys.length + values.length - 1 + length * recordBytes;
-}
-
-export function forEachRecord(block: RecordBlock, visit: (key: string, value: Uint8Array) => void): void {
-  const { keyOffsets, keys, length, valueOffsets, values } = block;
-  for (let at = 0; at < length; at++) {
-    const key = latin1Slice(keys, keyOffsets[at] as number, keyOffsets[at + 1] as number);
-    visit(key, values.subarray(valueOffsets[at], valueOffsets[at + 1]));
   }
 }
 
 /** The request that stages a load. */
 export interface LoadTarget {
-  /** Charges for a block. It may throw to end the call. */
-  chargeBlock(block: RecordBlock): void;
-  /** Stages a record that is too large for a block. */
-  set(key: string, value: Uint8Array): void;
+  /** Charges for records of the load. It may throw to end the call. */
+  chargeLoaded(records: number, keyBytes: number, valueBytes: number): void;
   addLoad(load: RecordLoad): void;
 }
 
@@ -94,15 +95,14 @@ let spareDraft: Draft | null = null;
 
 /** Builds a load. The sub-keys must be distinct and new, and no read finds them before `end`. */
 export class RecordLoader {
-  readonly #id: number;
+  readonly #load: RecordLoad;
   readonly #prefix: Uint8Array;
   readonly #target: LoadTarget;
-  readonly #blocks: RecordBlock[] = [];
   #length = 0;
   readonly #draft = spareDraft ?? new Draft();
 
   constructor(id: number, target: LoadTarget) {
-    this.#id = id;
+    this.#load = new RecordLoad(id);
     this.#prefix = latin1ToBytes(prefixOf(id));
     this.#target = target;
     spareDraft = null;
@@ -115,7 +115,7 @@ export class RecordLoader {
   add(subKey: ByteSource, start: number, end: number, value: Uint8Array, valueBytes: number = value.length): void {
     if (valueBytes > VIEW_BYTES_MAX) {
       const text = typeof subKey === 'string' ? subKey.slice(start, end) : latin1Slice(subKey, start, end);
-      return this.#target.set(prefixOf(this.#id) + text, value.subarray(0, valueBytes));
+      return this.#share(text, value.subarray(0, valueBytes));
     }
     const keyBytes = ID_BYTES + end - start;
     if (!this.#hasRoom(keyBytes, valueBytes)) this.#seal();
@@ -130,11 +130,17 @@ export class RecordLoader {
     valueOffsets[this.#length] = valueAt + valueBytes;
   }
 
+  /** Like `add`, for a stored record, which never changes. Its sub-key is `key` from `start` on. */
+  addStored(key: string, start: number, value: Uint8Array): void {
+    if (value.length < SHARED_BYTES_MIN) this.add(key, start, key.length, value);
+    else this.#share(key.slice(start), value);
+  }
+
   /** Stages the records. The loader must not be used afterwards. */
   end(): void {
     if (this.#length > 0) this.#seal();
     spareDraft = this.#draft;
-    this.#target.addLoad(new RecordLoad(this.#id, this.#blocks));
+    this.#target.addLoad(this.#load);
   }
 
   #hasRoom(keyBytes: number, valueBytes: number): boolean {
@@ -158,8 +164,20 @@ export class RecordLoader {
       valueOffsets: valueOffsets.slice(0, length + 1),
     };
     this.#length = 0;
-    this.#blocks.push(block);
-    this.#target.chargeBlock(block);
+    this.#load.blocks.push(block);
+    this.#count(length, block.keys.length, block.values.length - 1);
+  }
+
+  #share(subKey: string, value: Uint8Array): void {
+    const key = prefixOf(this.#load.id) + subKey;
+    this.#load.shared.push([key, value]);
+    this.#count(1, key.length, value.length);
+  }
+
+  #count(records: number, keyBytes: number, valueBytes: number): void {
+    this.#load.length += records;
+    this.#load.bytes += keyBytes + valueBytes;
+    this.#target.chargeLoaded(records, keyBytes, valueBytes);
   }
 }
 

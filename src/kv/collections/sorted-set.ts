@@ -208,6 +208,15 @@ export class SortedSet {
     loader?.end();
   }
 
+  /** Adds all records to the load of a copy. Deriving the table from the tree costs less than a scan of it. */
+  copyTo(loader: RecordLoader): void {
+    this.#tree.copyTo(loader);
+    this.#tree.visit(0, this.length, false, (leaf, start, end) => {
+      encodeScore(this.#scoreIn(leaf, start, end), encodedScore);
+      this.#table.load(loader, leaf.subarray(start + SCORE_BYTES, end), encodedScore, 0);
+    });
+  }
+
   /** Refuses a call that cannot load at least `length` members while it holds `heapBytes` for each. */
   static expectLoad(meter: Meter, length: number, heapBytes = 0): void {
     expectRecords(meter, length, length * (ELEMENT_HEAP_BYTES + heapBytes));

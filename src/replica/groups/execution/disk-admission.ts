@@ -94,7 +94,7 @@ function bytesOf(key: string, valueBytes: number | undefined): number {
 
 /** A loaded record that a later call has changed counts twice, which errs on the safe side. */
 function loadedBytesOf(loads: Staged['elementLoads']): number {
-  return loads.reduce((sum, load) => sum + load.bytes(RECORD_BYTES), 0);
+  return loads.reduce((sum, { bytes, length }) => sum + bytes + RECORD_BYTES * length, 0);
 }
 
 /** The bytes that a flush writes for the staged changes, tombstones included. */

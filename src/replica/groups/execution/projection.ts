@@ -309,7 +309,7 @@ export class Projection {
     });
     for (const load of hasChanges ? elementLoads : []) {
       (top.loads ??= new Map()).set(load.id, load);
-      bytes += load.bytes(ELEMENT_CHANGE_BYTES);
+      bytes += load.bytes + ELEMENT_CHANGE_BYTES * load.length;
     }
     if (hasChanges)
       elementChanges.forEach((value, key) => {
