@@ -214,7 +214,8 @@ export class StagedElements extends MeteredElements implements LoadTarget {
       if (value === undefined) this.#changes.delete(key);
       else this.#changes.set(key, value);
     }
-    if (this.loads !== null && this.loads.size > this.#savedLoads) this.loads = new Map([...this.loads].slice(0, this.#savedLoads));
+    if (this.loads !== null && this.loads.size > this.#savedLoads)
+      this.loads = new Map([...this.loads].slice(0, this.#savedLoads));
     this.bytes = this.#savedBytes;
     this.readAhead = null;
     this.direct?.rollBack(this.#savedMark);

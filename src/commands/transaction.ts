@@ -10,9 +10,10 @@ import type { ElementChanges, ElementReader } from '../kv/collections/elements.j
 import { firstFieldExpiryOf, hasOnlyExpiredFields } from '../kv/collections/field-expiry.js';
 import { copyLiveFields, Hash } from '../kv/collections/hash.js';
 import { List } from '../kv/collections/list.js';
-import { OpenCollection, type ElementAccess } from '../kv/collections/open-collection.js';
+import { OpenCollection, type ElementAccess, type RecordWalk } from '../kv/collections/open-collection.js';
 import type { RecordLoad } from '../kv/collections/record-load.js';
 import { SortedSet } from '../kv/collections/sorted-set.js';
+import { Stream } from '../kv/collections/stream.js';
 import { PAGED_STRINGS_LEVEL } from '../kv/feature-level.js';
 import { CHANGE_BYTES, Overlay } from '../kv/overlay.js';
 import { lengthOf, PAGE_BYTES, pagedItem, PagedString, type Patch } from '../kv/paged-string.js';
@@ -281,6 +282,16 @@ const NO_ELEMENTS: ElementChanges = new Map();
 export const EVENTS_MAX = 400_000;
 /** The events that the leader's run keeps. Only a change set needs them, and a larger request joins none. */
 export const LEADER_EVENTS_MAX = 2048;
+
+/** The fastest way to read all records of a collection for its copy. */
+function walkOf(source: Collection): RecordWalk {
+  return (loader, copyRange) => {
+    if (source.type === 'list') new List(source).copyTo(loader);
+    else if (source.type === 'zset') new SortedSet(source).copyTo(loader);
+    else if (source.type === 'stream') new Stream(source).copyTo(loader, copyRange);
+    else copyRange('', null);
+  };
+}
 
 /** Builds the items and keyspace events of a command's writes. A subclass holds the items until the commit. */
 export abstract class KeyWrites extends MeteredReads {
@@ -588,10 +599,8 @@ export class StagedTransaction extends KeyWrites implements Transaction {
 
   #encodeCopy(from: KeyString, item: Item, type: CollectionType, to: KeyString): Uint8Array {
     const source = new OpenCollection(this.elementsOf(), from, type, item);
-    if (type === 'list') return source.encodeCopy(to, item, (loader) => new List(source).copyTo(loader));
-    if (type === 'zset') return source.encodeCopy(to, item, (loader) => new SortedSet(source).copyTo(loader));
     const firstMs = firstFieldExpiryOf(item);
-    if (firstMs === 0 || firstMs > expiryTimeOf(this)) return source.encodeCopy(to, item);
+    if (firstMs === 0 || firstMs > expiryTimeOf(this)) return source.encodeCopy(to, item, walkOf(source));
     // Only the live fields are copied, because millions of expired ones may not be reclaimed yet.
     const copy = new OpenCollection(this.elementsOf(), to, type, null);
     copyLiveFields(new Hash(source), new Hash(copy));

@@ -83,12 +83,17 @@ export abstract class Memtable<T> {
   /** The live entry of a key; -1 if it has none. */
   find(probe: KeyProbe): number {
     const entry = this.keys.find(probe);
-    return entry < 0 || this.isLive(entry) ? entry : -1;
+    // The probe usually has the key as a string, which `isLive` would have to create.
+    return entry < 0 || entry >= this.#firstLive || entry >= this.#firstLiveAt(probe.text) ? entry : -1;
   }
 
   /** False for an entry whose key has been dropped since. */
   isLive(entry: number): boolean {
-    return entry >= this.#firstLive || entry >= (this.dropped.covering(this.keys.keyAt(entry))?.firstLive ?? 0);
+    return entry >= this.#firstLive || entry >= this.#firstLiveAt(this.keys.keyAt(entry));
+  }
+
+  #firstLiveAt(key: KeyString): number {
+    return this.dropped.covering(key)?.firstLive ?? 0;
   }
 
   /** True if a dropped range hides the key in the layers below. */

@@ -147,7 +147,10 @@ export class ElementStore implements ElementReader {
     const layers = this.#layers;
     // The usage of a cache counts each record. An owner is left by a light call that took the id and failed (direct-writes.ts).
     if (this.usage !== null || layers.isChanged(layers.probe.setText(prefixOf(load.id)))) {
-      return load.forEach((key, value) => this.set(key, value), () => layers.onProgress?.());
+      return load.forEach(
+        (key, value) => this.set(key, value),
+        () => layers.onProgress?.(),
+      );
     }
     this.#waiting.set(load.id, load);
     this.#countWaiting(load, 1);

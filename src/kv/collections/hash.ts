@@ -128,7 +128,8 @@ export class Hash {
   /** Fills an empty hash with distinct fields. The records equal those that `set` writes. */
   load(fields: readonly Omit<HashEntry, 'tag'>[]): void {
     const { collection } = this;
-    const isLoaded = fields.length >= LOADED_MEMBERS_MIN && fields.every(({ expiresAtMs }) => expiresAtMs === undefined);
+    const isLoaded =
+      fields.length >= LOADED_MEMBERS_MIN && fields.every(({ expiresAtMs }) => expiresAtMs === undefined);
     const loader = isLoaded ? collection.beginLoad() : null;
     if (loader === null) {
       return this.batch(() => {

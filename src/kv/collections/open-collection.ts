@@ -4,7 +4,14 @@ import { RECORD_LOADS_LEVEL } from '../feature-level.js';
 import { nameOfKey } from '../private-records.js';
 import { PREFIX, PREFIX_END, type KvBase } from '../records.js';
 import type { CollectionType, Item, KeyString, ValueRef } from '../types.js';
-import { SUB_KEY_BYTES_MAX, type Collection, type ElementJournal, type RecordRange, type SubKey, type SubRecord } from './collection.js';
+import {
+  SUB_KEY_BYTES_MAX,
+  type Collection,
+  type ElementJournal,
+  type RecordRange,
+  type SubKey,
+  type SubRecord,
+} from './collection.js';
 import type { DirectWrites } from './direct-writes.js';
 import type { PairSpans } from './element-sink.js';
 import { ID_BYTES, prefixOf, type ElementScan } from './elements.js';
@@ -54,8 +61,8 @@ export interface ElementAccess {
   loader?(id: number): RecordLoader;
 }
 
-/** Adds all records of a collection to a load. */
-export type RecordWalk = (loader: RecordLoader) => void;
+/** Adds all records of a collection to a load. `copyRange` scans a range of sub-keys into it. */
+export type RecordWalk = (loader: RecordLoader, copyRange: (start: SubKey, end: SubKey | null) => void) => void;
 
 const EMPTY: ValueRef = { source: Uint8Array.of(PACKED, 0, 0), start: 0, end: 3 };
 
@@ -256,11 +263,8 @@ export class OpenCollection implements Collection, Header {
     return value;
   }
 
-  /**
-   * Encodes the value of a copy that belongs to the key `owner`. `walk` copies the unpacked records, if the type has a
-   * faster way than a scan.
-   */
-  encodeCopy(owner: KeyString, value: ValueRef, walk?: RecordWalk): Uint8Array {
+  /** Encodes the value of a copy that belongs to the key `owner`. `walk` copies the records, unless they are packed. */
+  encodeCopy(owner: KeyString, value: ValueRef, walk: RecordWalk): Uint8Array {
     const copy = new OpenCollection(this.#elements, owner, this.type, value);
     if (this.#packed !== null) return copy.encode();
     // The other types keep many elements in one record.
@@ -269,20 +273,25 @@ export class OpenCollection implements Collection, Header {
     const loader = this.#canLoad ? this.#elements.loader?.(copy.id) : undefined;
     if (loader === undefined) this.#copyEach(copy);
     else {
-      if (walk === undefined) this.#scanInto(loader);
-      else walk(loader);
+      walk(loader, (start, end) => this.#scanInto(loader, start, end));
       loader.end();
     }
     return copy.encode();
   }
 
-  #scanInto(loader: RecordLoader): void {
-    const end = prefixOf(this.id + 1);
-    // The first start passes the owner record.
-    for (let start = this.#prefix; ; ) {
-      const records = this.#elements.scan({ start: `${start}\0`, end, ...COPIED_PAGE });
-      if (records.length === 0) return;
-      for (const [key, record] of records) loader.addStored((start = key), ID_BYTES, record);
+  #scanInto(loader: RecordLoader, from: SubKey, to: SubKey | null): void {
+    // The owner record has the empty sub-key.
+    let start = this.#prefix + (from === '' ? '\0' : from);
+    const end = to === null ? prefixOf(this.id + 1) : this.#prefix + to;
+    for (;;) {
+      const records = this.#elements.scan({ start, end, ...COPIED_PAGE });
+      let bytes = 0;
+      for (const [key, record] of records) {
+        loader.addStored(key, ID_BYTES, record);
+        bytes += record.length;
+      }
+      if (records.length < COPIED_PAGE.limit && bytes < COPIED_PAGE.maxBytes) return;
+      start = `${records.at(-1)?.[0]}\0`;
     }
   }
 

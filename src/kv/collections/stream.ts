@@ -15,6 +15,7 @@ import { assert, assertDefined } from '../../base/assert.js';
 import { REDIS_7_4_LEVEL } from '../feature-level.js';
 import type { Collection, SubKey } from './collection.js';
 import { CountedTree } from './counted-tree.js';
+import type { RecordLoader } from './record-load.js';
 import { ConsumerGroups, numberedKey, type GroupPosition } from './stream-groups.js';
 import {
   ID_BYTES,
@@ -49,6 +50,7 @@ export const ENTRY_STRINGS_MAX = 200_000;
 /** Header fields. A 64-bit integer takes two: its upper and its lower half. */
 const FIELD = { lastMs: 2, lastSeq: 4, entriesAdded: 6, lastSegment: 8, lastNumber: 9 } as const;
 const SEGMENT = 'e';
+const AFTER_SEGMENTS = 'f';
 const INDEX = 'i';
 const MAX_DELETED = 'd';
 const SUMMARY_LENGTH_AT = 2 * ID_BYTES;
@@ -101,6 +103,16 @@ export class Stream {
 
   get groups(): ConsumerGroups {
     return (this.#groups ??= new ConsumerGroups(this.collection, () => this.#newNumber()));
+  }
+
+  /** A RecordWalk (open-collection.ts). The segments are point reads, which the cache serves, unlike a scan. */
+  copyTo(loader: RecordLoader, copyRange: (start: SubKey, end: SubKey | null) => void): void {
+    copyRange('', SEGMENT);
+    for (let position = 0; position < this.segmentCount; position++) {
+      const key = segmentKey(this.#numberAt(position));
+      loader.addStored(key, 0, assertDefined(this.collection.get(key), 'the segments of a stream exist'));
+    }
+    copyRange(AFTER_SEGMENTS, null);
   }
 
   /** The id that the next entry must exceed. No entry has a larger one. */

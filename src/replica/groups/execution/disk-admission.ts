@@ -28,7 +28,15 @@ const SCANNED_RECORDS = 1024;
 
 type Staged = Pick<
   StagedTransaction,
-  'changes' | 'clears' | 'done' | 'elementChanges' | 'elementLoads' | 'hasChanges' | 'leadMs' | 'nowMs' | 'privateChanges'
+  | 'changes'
+  | 'clears'
+  | 'done'
+  | 'elementChanges'
+  | 'elementLoads'
+  | 'hasChanges'
+  | 'leadMs'
+  | 'nowMs'
+  | 'privateChanges'
 >;
 type Stored = Pick<KeysBelow, 'elements' | 'find'> & { onProgress(): void };
 

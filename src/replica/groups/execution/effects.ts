@@ -16,7 +16,15 @@ const FRAMING = { command: 8, limits: 8, call: 4, argument: 2 } as const;
 
 type Staged = Pick<
   StagedTransaction,
-  'changes' | 'clears' | 'done' | 'elementChanges' | 'elementLoads' | 'events' | 'expiredFields' | 'hasChanges' | 'privateChanges'
+  | 'changes'
+  | 'clears'
+  | 'done'
+  | 'elementChanges'
+  | 'elementLoads'
+  | 'events'
+  | 'expiredFields'
+  | 'hasChanges'
+  | 'privateChanges'
 >;
 type Limits = Pick<Calls, 'keyBytes' | 'level' | 'valueBytes'>;
 

@@ -289,7 +289,15 @@ export class Projection {
   }
 
   /** Adds the changes of one command to the topmost layer. */
-  commit({ changes, clears, elementChanges, elementLoads, hasChanges, privateChanges, sizeDelta }: StagedTransaction): void {
+  commit({
+    changes,
+    clears,
+    elementChanges,
+    elementLoads,
+    hasChanges,
+    privateChanges,
+    sizeDelta,
+  }: StagedTransaction): void {
     const top = this.#top;
     if (clears) {
       top.keys = new Overlay(true);

@@ -33,6 +33,8 @@ const FILLING = [
   call('sadd', 'integers', ...numbers(5000).map(String)),
   call('sadd', 'few', '30', '10', '20'),
   call('zadd', 'zset', ...scored(0), '-0', 'zero'),
+  call('zrem', 'zset', 'member 5', 'member 6'),
+  call('zpopmin', 'zset', '3'),
   call('zadd', 'zset2', ...scored(1050)),
   call('hset', 'hash', ...members(0).flatMap((field, at) => [field, at % 9 === 0 ? '' : `value ${at}`])),
   call('hset', 'hash', 'wide', 'w'.repeat(2000), 'huge', HUGE),
@@ -43,6 +45,10 @@ const FILLING = [
   call('rpush', 'shrunk', ...members(0)),
   call('ltrim', 'shrunk', '5', '6'),
   ...numbers(300).map((at) => call('xadd', 'stream', `${at + 1}-1`, 'field', LONG)),
+  call('xdel', 'stream', '7-1'),
+  call('xtrim', 'stream', 'maxlen', '200'),
+  call('xgroup', 'create', 'stream', 'group', '0'),
+  call('xreadgroup', 'group', 'group', 'reader', 'count', '20', 'streams', 'stream', '>'),
 ];
 
 const STORES = `sunionstore out set set2; sinterstore out set set2; sdiffstore out set few; sunionstore out integers;
