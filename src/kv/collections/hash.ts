@@ -126,7 +126,7 @@ export class Hash {
   }
 
   /** Fills an empty hash with distinct fields. The records equal those that `set` writes. */
-  load(fields: readonly Omit<HashEntry, 'tag'>[]): void {
+  load(fields: readonly (Omit<Entry, 'tag'> & { readonly expiresAtMs?: number | undefined })[]): void {
     const { collection } = this;
     const isLoaded =
       fields.length >= LOADED_MEMBERS_MIN && fields.every(({ expiresAtMs }) => expiresAtMs === undefined);

@@ -141,7 +141,10 @@ const SEQUELS = [
 t.test('later calls see a load, in its transaction and after its commit', async (t) => {
   for (const lines of SEQUELS) {
     const replicas = pair();
-    t.doesNotThrow(() => compare(replicas, (replica) => lines.map((line) => repliesOf(replica, line))), lines[0]);
+    t.doesNotThrow(
+      () => compare(replicas, (replica) => lines.map((line) => repliesOf(replica, line))),
+      String(lines[0]),
+    );
     t.doesNotThrow(() => compare(pair(), (replica) => repliesOf(replica, ...lines)), `${lines[0]} in one transaction`);
   }
 });
@@ -220,6 +223,6 @@ t.test('the projection shows the records of unapplied loads', async (t) => {
     for (const batch of batches) machine.applyBatch(batch, null);
     t.ok(predicted.flat().length > 100);
     const applied = ids.map((id) => recordsOf(machine.projectionBase.elements, id));
-    t.doesNotThrow(() => deepStrictEqual(predicted, applied), lines[0]);
+    t.doesNotThrow(() => deepStrictEqual(predicted, applied), String(lines[0]));
   }
 });
