@@ -18,8 +18,8 @@ const BYTES_PER_UNIT = 128;
 /** The bytes of values at which a batch that is read ahead ends. */
 const AHEAD_BYTES_MAX = 1024 * 1024;
 const NO_ID = -1;
-/** The measured cost of a record of a load, until it is in the memtable. */
-const LOADED_RECORD_WORK = 150;
+/** The measured cost of a record of a load, until it is in the memtable, beyond WORK.elementWrite. */
+const LOADED_RECORD_SURCHARGE = 150;
 
 interface Request {
   readonly budget: Budget;
@@ -170,8 +170,9 @@ export class StagedElements extends MeteredElements implements LoadTarget {
     this.bytes += ELEMENT_CHANGE_BYTES * records + keyBytes + valueBytes;
     this.#onWrite();
     this.budget.retain(STAGED_CHANGE_HEAP_BYTES * records + keyBytes);
-    this.budget.chargeLocal(LOADED_RECORD_WORK * records);
-    this.budget.chargeLocalBytes(keyBytes + valueBytes);
+    // The logged work paces the apply loop, which must yield between large loads.
+    const work = WORK.elementWrite * records + Math.floor(valueBytes / BYTES_PER_UNIT);
+    this.budget.chargeStep(work, LOADED_RECORD_SURCHARGE * records);
   }
 
   addLoad(load: RecordLoad): void {

@@ -171,7 +171,8 @@ export class CountedTree {
       // The load keeps the node, so it must not be borrowed.
       const node = assertDefined(this.#collection.get(key), 'a node of a tree is missing');
       loader.addStored(key, 0, node);
-      for (let entry = 0; height > 0 && entry < entryCount(node); entry++) visit(childId(node, entry), height - 1);
+      if (height === 0) return;
+      for (let entry = 0; entry < entryCount(node); entry++) visit(childId(node, entry), height - 1);
     };
     const first = this.#collection.get(this.#prefix);
     if (first !== null) loader.addStored(this.#prefix, 0, first);
