@@ -3,6 +3,7 @@ import type { Collection } from './collection.js';
 import { CountedTree, type TreeEdit } from './counted-tree.js';
 import type { ElementSink } from './element-sink.js';
 import { ALLOCATION_WORK, HEAP } from './meter.js';
+import type { RecordLoader } from './record-load.js';
 
 export type ListEnd = 'left' | 'right';
 
@@ -40,6 +41,11 @@ export class List {
   /** Passes `count` elements from an index on to `sink`. */
   emit(sink: ElementSink, first: number, count: number): void {
     this.#tree.visit(first, count, false, (leaf, start, end) => sink.bytes(leaf, start, end));
+  }
+
+  /** Adds all records to the load of a copy. */
+  copyTo(loader: RecordLoader): void {
+    this.#tree.copyTo(loader);
   }
 
   /** Yields the indexes of the elements that equal `value`, among the `count` elements nearest to one end. */

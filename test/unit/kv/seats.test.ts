@@ -5,6 +5,7 @@ import { drawOccupant, type Seats } from '../../../src/base/seats.js';
 import { Budget, UNLIMITED } from '../../../src/commands/budget.js';
 import { ReadTransaction } from '../../../src/commands/read.js';
 import { StagedTransaction } from '../../../src/commands/transaction.js';
+import { prefixOf } from '../../../src/kv/collections/elements.js';
 import { Hash } from '../../../src/kv/collections/hash.js';
 import type { KvReader } from '../../../src/kv/types.js';
 import { MergedReader } from '../../../src/replica/routing/partitioned/merged-reader.js';
@@ -147,4 +148,17 @@ t.test('a read draws the fields of a hash from seats, and a write never does', a
     budget: new Budget(UNLIMITED),
   });
   assert.equal(tx.collection('hash', 'hash')?.seats?.('\0', '\xff'), null);
+});
+
+t.test('a draw from a fresh copy finds the records that are not in the memtable yet', async (t) => {
+  const stored = new StoredState();
+  stored.run(
+    'hset',
+    'hash',
+    names('f', 2000).flatMap((field) => [field, '1']),
+  );
+  stored.run('copy', 'hash', 'copy');
+  const { elements } = stored.state;
+  const id = elements.nextId - 1;
+  t.equal(elements.seats(prefixOf(id), prefixOf(id + 1))?.count, 2001);
 });
