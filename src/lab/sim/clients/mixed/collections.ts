@@ -56,7 +56,7 @@ interface Change {
 }
 
 /**
- * Owns one collection of each type, which it grows, shrinks, renames to other hash slots, deletes and lets expire, and
+ * Owns one collection of each type, which it grows, shrinks, renames or copies to other hash slots, deletes and lets expire, and
  * compares with a model at any replica.
  *
  * Each change is guarded by a step key with the collection's hash tag, and sets it to a new even number. After an unknown
@@ -148,7 +148,16 @@ export class CollectionsClient implements MixedClient {
     if (kind === 'expire') return { calls: [['pexpire', key, TTL_MS]], after: { expires: true } };
     const others = TAGS.filter((other) => other !== tag);
     const to = pick(prng, others);
-    const renaming: Change = { calls: [['rename', key, this.#keyOf(to, type)]], after: { tag: to, formerTag: tag } };
+    const target = this.#keyOf(to, type);
+    // Every other move is a copy, which loads the records of an unpacked collection in blocks.
+    const moving =
+      this.#step % 4 === 0
+        ? [['rename', key, target]]
+        : [
+            ['copy', key, target],
+            ['del', key],
+          ];
+    const renaming: Change = { calls: moving, after: { tag: to, formerTag: tag } };
     if (kind === 'rename') return renaming;
     if (kind === 'shrink') {
       const count = prng.between(1, elements.length);
