@@ -5,7 +5,7 @@ import { localError } from '../containment.js';
 import type { LayerCursor } from '../layer-cursor.js';
 import { Layers, type LayerCodec } from '../layers.js';
 import { RECORD_BYTES } from '../memtable.js';
-import { PROGRESS_CHANGES, type Overlay } from '../overlay.js';
+import { CHANGE_BYTES, PROGRESS_CHANGES, type Overlay } from '../overlay.js';
 import { PREFIX, PREFIX_END, type FrozenRecords, type KvBase } from '../records.js';
 import type { SubRecord } from './collection.js';
 import { FIRST_ID, idOf, NEXT_ID_KEY, nextIdOf, prefixOf } from './elements.js';
@@ -87,7 +87,9 @@ export class ElementStore implements ElementReader {
   }
 
   get heapBytes(): number {
-    return this.#layers.heapBytes;
+    let bytes = this.#layers.heapBytes;
+    for (const { shared } of this.#waiting.values()) bytes += CHANGE_BYTES * shared.length;
+    return bytes;
   }
 
   get flushBytes(): number {

@@ -9,6 +9,7 @@ import type { SubRecord } from './collection.js';
 import type { ByteSource } from './element-sink.js';
 import { ID_BYTES, prefixOf } from './elements.js';
 import { VIEW_BYTES_MAX } from './record-slabs.js';
+import { detach, mayPinSlab } from './record-slabs.js';
 
 /** The bounds of a block. A view of one value pins all values of its block, and progress is reported between blocks. */
 const BLOCK = { records: 1024, bytes: 64 * 1024 } as const;
@@ -170,7 +171,8 @@ export class RecordLoader {
 
   #share(subKey: string, value: Uint8Array): void {
     const key = prefixOf(this.#load.id) + subKey;
-    this.#load.shared.push([key, value]);
+    // A load may wait beyond the end of its entry, where only the memtable's records leave their slabs.
+    this.#load.shared.push([key, mayPinSlab(value) ? detach(value) : value]);
     this.#count(1, key.length, value.length);
   }
 

@@ -33,6 +33,11 @@ export function renewSlabs(): void {
   slabsLeft = SLABS_PER_ENTRY;
 }
 
+/** False if the bytes are certainly no view of a slab. */
+export function mayPinSlab(bytes: Uint8Array): boolean {
+  return bytes.buffer.byteLength === SLAB_BYTES;
+}
+
 /** Returns bytes that pin no slab. */
 export function detach(bytes: Uint8Array): Uint8Array {
   return bytes.length > VIEW_BYTES_MAX ? bytes : new Uint8Array(bytes);

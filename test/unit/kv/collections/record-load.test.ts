@@ -8,6 +8,8 @@ import { stageCalls, type StagedCalls } from '../../../../src/commands/execute.j
 import { DirectWrites } from '../../../../src/kv/collections/direct-writes.js';
 import { prefixOf, type ElementReader } from '../../../../src/kv/collections/elements.js';
 import { collectionId } from '../../../../src/kv/collections/header.js';
+import { RecordLoader, type RecordLoad } from '../../../../src/kv/collections/record-load.js';
+import { allocateRecord, renewSlabs } from '../../../../src/kv/collections/record-slabs.js';
 import { RECORD_LOADS_LEVEL } from '../../../../src/kv/feature-level.js';
 import { KvState } from '../../../../src/kv/state.js';
 import type { CallRequest, Calls } from '../../../../src/kv/types.js';
@@ -225,4 +227,16 @@ t.test('the projection shows the records of unapplied loads', async (t) => {
     const applied = ids.map((id) => recordsOf(machine.projectionBase.elements, id));
     t.doesNotThrow(() => deepStrictEqual(predicted, applied), String(lines[0]));
   }
+});
+
+t.test('a load pins no slab', async (t) => {
+  const loads: RecordLoad[] = [];
+  const loader = new RecordLoader(1, { chargeLoaded: () => undefined, addLoad: (load) => void loads.push(load) });
+  renewSlabs();
+  loader.addStored('key', 0, allocateRecord(600));
+  loader.end();
+  t.strictSame(
+    loads.flatMap(({ shared }) => shared.map(([, value]) => value.buffer.byteLength)),
+    [600],
+  );
 });
