@@ -1,4 +1,4 @@
-// What the parts of the benchmark share.
+// The types and steps that the parts of the benchmark share.
 
 import { withSystem } from '../peers/selection.js';
 import type { RunningSystem, SystemSpec } from '../peers/systems.js';

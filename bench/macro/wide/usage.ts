@@ -1,4 +1,4 @@
-// What the processes of a system use. Slices are too short for the ticks of /proc/<pid>/stat, so time comes from the scheduler.
+// The CPU time and I/O of a system. Slices are too short for the ticks of /proc/<pid>/stat, so time comes from the scheduler.
 
 import { readdirSync, readFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -36,7 +36,7 @@ export function ownUs(): number {
   return user + system;
 }
 
-/** What the child processes use that end during `work`, to the nearest tick of 10 ms. */
+/** The usage of the child processes that end during `work`, to the nearest tick of 10 ms. */
 export async function ofChildren(work: () => Promise<unknown>): Promise<Usage> {
   const read = (): Usage => ({ cpuUs: processorUs(process.pid) - ownUs(), ...bytesOf([process.pid]) });
   const before = read();
