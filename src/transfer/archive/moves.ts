@@ -36,11 +36,22 @@ export function holds({ chain: { place } }: ReplayedPartition, keyspace: string,
   return place.keyspace === keyspace && partitionOf(key, place.partitions, place.hash_seed) === place.partition;
 }
 
-/** Whether a side has yet to end the step that goes with the other side's `step`. A side that has seen nothing is before the move, or long after it. */
-function isBehind(side: MoveHistory, name: string, step: SeenMove): boolean {
+/**
+ * Whether a side has yet to end the step that goes with the other side's `step`. A side that has seen nothing is replayed to
+ * before the move, or has its snapshot from after it. Throws `time_not_archived` if skewed clocks allow both.
+ */
+function isBehind(side: MoveHistory, replayedMs: number, name: string, step: SeenMove): boolean {
   const seen = side.seen.get(name);
-  if (seen === undefined) return step.timeMs > side.sinceMs + SKEW_MS_MAX;
-  return seen.state === 'open' && side.isRunning(name);
+  if (seen !== undefined) return seen.state === 'open' && side.isRunning(name);
+  if (step.timeMs > replayedMs || step.timeMs > side.sinceMs + SKEW_MS_MAX) return true;
+  if (step.timeMs > side.sinceMs && step.timeMs + SKEW_MS_MAX > replayedMs)
+    throw unplaced(step.move, 'its place is unknown');
+  return false;
+}
+
+function unplaced({ from, key, to }: KeyMove, why: string): KvorumError {
+  const detail = `${shownKey(key)} was being moved from ${from} to ${to}, and ${why} at that point: choose a slightly earlier time with --at`;
+  return new KvorumError('time_not_archived', detail);
 }
 
 /**
@@ -60,14 +71,15 @@ export function settleMoves(partitions: readonly ReplayedPartition[]): SettledMo
     for (const [name, seen] of moves?.seen ?? []) {
       const { end, move, state } = seen;
       const isSource = move.from === chain.place.keyspace;
-      const other = partitionIn(isSource ? move.to : move.from, move.key)?.moves ?? null;
+      const { moves: other = null, nowMs: otherMs = 0 } = partitionIn(isSource ? move.to : move.from, move.key) ?? {};
       if (!isSource) {
-        if (end === 'given' && other !== null && isBehind(other, name, seen)) lagOf(move.from, move).departures++;
+        if (end === 'given' && other !== null && isBehind(other, otherMs, name, seen))
+          lagOf(move.from, move).departures++;
       } else if (moves !== null && state !== 'open') {
         const transit = { name, seen, value: () => moves.valueOf(name) ?? other?.valueOf(name) ?? null };
         const isHeld = moves.isRunning(name);
         // A flush has deleted a record that is gone without an end, and the value with it.
-        if (state === 'taken' && other !== null && isBehind(other, name, seen) && (isHeld || end !== null))
+        if (state === 'taken' && other !== null && (isHeld || end !== null) && isBehind(other, otherMs, name, seen))
           lagOf(move.to, move).arrivals.push(transit);
         else if (isHeld && (state === 'refused' || other === null || other.seen.get(name)?.state === 'refused'))
           transits.push(transit);
@@ -90,10 +102,7 @@ export function settleMoves(partitions: readonly ReplayedPartition[]): SettledMo
   for (const { name, seen, value } of transits) {
     const [{ from, key, to }, found] = [seen.move, value()];
     if (found === null && seen.end === null) continue; // The value has expired.
-    if (found === null) {
-      const detail = `${shownKey(key)} was being moved from ${from} to ${to}, and neither has it at that point: choose a slightly earlier time with --at`;
-      throw new KvorumError('time_not_archived', detail);
-    }
+    if (found === null) throw unplaced(seen.move, 'neither has it');
     const keyspace = (seen.state === 'taken' ? [from, to] : [from]).find((each) => isFree(each, key));
     const savedAs = keyspace === undefined ? RESCUED_PREFIX + name.slice(PRIVATE.move.length) : key;
     set(keyspace ?? from, savedAs, { ...found, key: savedAs, movedKey: key });

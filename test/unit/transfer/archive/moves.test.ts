@@ -9,7 +9,6 @@ t.test('a moved collection has one place, however far each side is replayed', as
   const archived = await Archived.start(t, { engine: 'raft' });
   const members = Array.from({ length: 500 }, (_, at) => `member-with-a-long-name-${at}`);
   await archived.ask('n1', 'ann', `SADD fans ${members.join(' ')}`);
-  await archived.cluster.sleep(2500);
   const before = await archived.between();
   t.strictSame(await archived.ask('n1', 'ann', 'MOVE fans 0'), [':1']);
   const moved = await archived.between();
