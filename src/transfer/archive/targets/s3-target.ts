@@ -60,12 +60,13 @@ export class S3Target implements ArchiveTarget {
   }
 
   async put(name: string, content: Uint8Array): Promise<void> {
+    const object = this.#object(name);
     const { client, sdk } = this.#connection;
     // Every server knows Content-MD5, and a bucket with Object Lock requires a checksum. Only AWS' directory buckets refuse it.
     const isDirectoryBucket = this.#location.bucket.endsWith('--x-s3');
     const ContentMD5 = isDirectoryBucket ? undefined : createHash('md5').update(content).digest('base64');
     await this.#call(name, 'written', async (call) => {
-      const command = new sdk.PutObjectCommand({ ...this.#object(name), Body: content, ContentMD5 });
+      const command = new sdk.PutObjectCommand({ ...object, Body: content, ContentMD5 });
       // This step follows the signature, and runs for each attempt. With a stream as its Body, the client would not retry.
       command.middlewareStack.add(
         (next) => (args) => {
