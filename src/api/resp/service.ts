@@ -65,19 +65,30 @@ export class RespService implements ConnectionHost, ClientPort {
   readonly router: Router;
   readonly clock: Clock;
   readonly scheduler: Scheduler;
+  /** The subscriptions of this replica's clients. */
   readonly pubsub: PubSub;
+  /** The clock of the command TIME, which never repeats a reading. */
   readonly time: RisingClock;
+  /** The commands such as BLPOP that wait at this replica. */
   readonly blockedCalls: BlockedCalls;
   readonly limits: RespLimits;
+  /** The size limits of the request parser after a login, and the stricter ones before it. */
   readonly scanLimits: ConnectionHost['scanLimits'];
   readonly loginScanLimits: ConnectionHost['scanLimits'];
+  /** The budgets of query and reply buffers after a login and before it. They are separate, so that strangers evict no user. */
   readonly buffers: BufferPool;
   readonly loginBuffers: BufferPool;
+  /** The heap budget of unanswered commands. Beyond it, the connection that holds the most is closed. */
   readonly commandHeap: BufferPool;
+  /** The heap budget of commands with many arguments. Beyond it, further such commands wait. */
   readonly argumentHeap: ArgumentHeap;
+  /** Sends heartbeats if they are due. Long loops call it, so that they cause no election. */
   readonly keepAlive = (): void => this.router.keepAlive();
+  /** Divides the heap for subscribed channels and patterns among connections and users. */
   readonly subscriptionBudget: SubscriptionBudget;
+  /** Divides the heap for the commands that MULTI has queued, and for watched keys, in the same way. */
   readonly transactionMemory: Shares;
+  /** The counters and gauges of INFO. */
   readonly stats: ServerStats = {
     connectionsAccepted: 0,
     connectionsRejected: 0,
@@ -93,37 +104,62 @@ export class RespService implements ConnectionHost, ClientPort {
     blockedClients: 0,
     commandRate: new Rate(),
   };
+  /** The reader through which commands look keys up. It records hits, misses and idle times. */
   readonly lookups = new Lookups(this);
   readonly #options: RespServerOptions;
   readonly #logger: Logger;
+  /** The logger for events that a client can repeat at will, limited to one line per event and WARNING_MS. */
   readonly #warnings: Logger;
   readonly #connections = new Set<Connection>();
+  /** Every socket until it closes, including refused ones, which have no Connection. */
   readonly #sockets = new Set<ClientSocket>();
   readonly host: string;
   /** The port that clients are told. The listener replaces 0 by the port that it has bound. */
   port: number;
+  /** Limits the KEYS commands that collect a large reply at the same time. */
   readonly largeListings = new Semaphore(LARGE_LISTINGS_MAX);
+  /** The key that the last RANDOMKEY has chosen in each large keyspace. The next call walks on from it. */
   readonly randomKeys = new WeakMap<Keyspace, KeyString>();
+  /** Maps the numeric cursors of SCAN to the keys at which they resume. */
   readonly scans = new ScanCursors();
+  /** The values that CONFIG GET shows at this replica. */
   readonly settings = new Settings();
+  /** Replicates CONFIG SET through the system group, and keeps `settings` equal to the stored values. */
   readonly lastingSettings: LastingSettings;
+  /** The latencies of commands, for INFO, SLOWLOG and LATENCY. */
   readonly times = new CommandTimes(this.settings);
+  /** The connections that have sent MONITOR. */
   readonly monitors = new Monitors();
+  /** Applies the setting notify-keyspace-events to `pubsub`. */
   readonly notifications = new Notifications(this);
+  /** The table of CLIENT TRACKING. It is null while no client tracks keys, so that other requests pay nothing for it. */
   tracking: Tracking | null = null;
+  /** Tracks the masters that SENTINEL names, and publishes events such as +switch-master. */
   readonly sentinel: SentinelMonitor;
+  /** The hash slots still served for a moment after a change of master, so that two replicas do not redirect to each other. */
   readonly yieldedSlots: YieldedSlots;
+  /** The state of CLIENT PAUSE. */
   readonly pause: Pause;
+  /** Carries CLIENT LIST, KILL, UNBLOCK and PAUSE to all replicas. Each one runs them in `obey`. */
   readonly orders: ClientOrders;
+  /** Tells a write whether clients of other replicas are blocked on its key. */
   readonly peerWaiters: PeerWaiters;
+  /** Observes absent keys under WATCH, since a key that is created and deleted again leaves no trace. */
   readonly watched = new WatchedKeys();
+  /** The counts in the section Keyspace of INFO. */
   readonly keyCounts = new KeyCounts(this);
+  /** The peaks and rates of INFO. */
   readonly infoSamples = new InfoSamples(usedMemoryBytes());
   readonly access: AccessControl;
+  /** The limits per client address or user, or null if the topology sets none. */
   readonly quota: Quota | null;
+  /** The entries of ACL LOG. */
   readonly denials = new Denials(describeClient);
+  /** Logs a failed login. */
   readonly failedLogin: FailedLogin;
+  /** Writes FLUSHDB and FLUSHALL to the audit log. */
   readonly flushAudit: FlushAudit;
+  /** These four end the subscriptions to changes of rights, to `orders`, to changes of keyspaces, and to this replica's departure. */
   readonly #stopWatching: () => void;
   readonly #stopObeying: () => void;
   readonly #stopListening: (() => void) | undefined;
@@ -185,6 +221,7 @@ export class RespService implements ConnectionHost, ClientPort {
     );
   }
 
+  /** Closes the connections of a replica that is stopping or being removed, so that their clients move to another one. */
   #dismissClients(): void {
     for (const connection of this.#connections) {
       if (this.router.departure.isFenced) connection.dismiss();
