@@ -216,9 +216,16 @@ t.test('each page of the manual stays short, and the index lists every page', as
   const index = prose('docs/README.md');
   for (const page of pages.filter((path) => path.startsWith('docs/'))) {
     const words = wordsOf(page);
-    if (!generated.includes(page)) t.ok(words <= 2500, `${page} has ${words} words, of at most 2,500`);
+    if (!generated.includes(page)) t.ok(words < 1800, `${page} has ${words} words, and needs fewer than 1,800`);
     if (page !== 'docs/README.md') t.ok(index.includes(`(${relative('docs', page)})`), `the index lists ${page}`);
   }
+});
+
+t.test('the manual stands alone: apart from the architecture, at most eight links lead into src', async (t) => {
+  const links = pages
+    .filter((page) => page.startsWith('docs/') && page !== 'docs/architecture.md')
+    .flatMap((page) => [...prose(page).matchAll(/\]\(\.\.\/(src\/[^)]*)\)/g)].map(([, to]) => `${page} → ${to}`));
+  t.ok(links.length <= 8, `${links.length} links: ${links.join(', ')}`);
 });
 
 t.test('only the upgrade page names an older release or a feature level', async (t) => {

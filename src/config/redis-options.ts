@@ -61,7 +61,7 @@ const SETTINGS: readonly RedisOption[] = [
       defaultDoc: '`"shortest"`',
       doc:
         '`lua-number-format`, which Redis lacks: the text of the numbers that a script passes to commands, and of the scores ' +
-        'that it reads. `shortest` gives `0.1`, like Redis 7.4. `17-digits` gives `0.10000000000000001`, like Redis 7.0 (docs/upgrading.md#numbers-in-scripts).',
+        'that it reads. `shortest` gives `0.1`, like Redis 7.4. `17-digits` gives `0.10000000000000001`, like Redis 7.0 (docs/redis-scripts.md#scripts).',
     },
   ],
   [

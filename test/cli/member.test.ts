@@ -73,7 +73,7 @@ t.test('members are added, promoted, listed and removed', async (t) => {
   await kvorum('leader transfer --to n2 --keyspace other');
   t.matchStrict(await kvorum('leader show', n3.http), { stdout: new RegExp(`^default +n2 +http://${n2.http}$`, 'm') });
   const list = await kvorum('member list', n2.http);
-  t.matchStrict(list.stdout, /^id +role +keyspaces +peer +http +lag +folder +connected\n/);
+  t.matchStrict(list.stdout, /^id +role +keyspaces +peer +http +lag +disk +connected\n/);
   t.matchStrict(list.stdout, /^n3 +voter +default other +127\.0\.0\.1:\d+ +\S+ +\d+(?: \(\w+\))? +known +yes$/m);
   t.matchStrict(list.stdout, /^n2 +leader /m);
   t.matchStrict(

@@ -100,7 +100,7 @@ function printMembers(view: MembersView, all: boolean): void {
   const isOneLog =
     view.keyspaces.length === 1 && view.leaderless.length === 0 && view.keyspaces[0]?.leaders === undefined;
   printTable(
-    ['id', 'role', 'keyspaces', 'peer', 'http', ...(isOneLog ? ['match'] : []), 'lag', 'folder', 'connected'],
+    ['id', 'role', 'keyspaces', 'peer', 'http', ...(isOneLog ? ['match'] : []), 'lag', 'disk', 'connected'],
     shown.map((member) => [
       member.id,
       roleCell(member),

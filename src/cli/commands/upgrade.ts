@@ -14,7 +14,11 @@ Examples:
   $ kvorum upgrade --node http://10.0.0.1:8101     # with the new version of this program`;
 
 export function upgradeCommand(): Command {
-  return clientCommand('upgrade', `Plan a rolling upgrade to version ${VERSION}`, 5000)
+  return clientCommand(
+    'upgrade',
+    `Check for a rolling upgrade to ${VERSION}, and print its steps; changes nothing`,
+    5000,
+  )
     .addHelpText('after', EXAMPLES)
     .action(async (_flags: unknown, command: Command) => {
       const first = checkRelease(await clientOf(command, 5000).status());

@@ -7,6 +7,7 @@ import { startTwoRegions } from '../../fixtures/merging-regions.js';
 import { projectRoot } from '../../fixtures/project-root.js';
 
 const PAGE = readFileSync(join(projectRoot(), 'docs/regions.md'), 'utf8');
+const RULES = readFileSync(join(projectRoot(), 'docs/merge-rules.md'), 'utf8');
 /** The seconds by which a time to live may be below the "about" of a timeline. */
 const SLACK = 120;
 
@@ -16,7 +17,7 @@ t.test('"Writing in several regions" tells the truth', async (t) => {
   t.teardown(() => regions.forEach((redis) => redis.disconnect()));
 
   await t.test('the timelines', async (t) => {
-    const rows = [...PAGE.matchAll(/^\| (up|cut) +\|(.*)\|(.*)\|$/gm)];
+    const rows = [...RULES.matchAll(/^\| (up|cut) +\|(.*)\|(.*)\|$/gm)];
     t.ok(rows.length > 25);
     for (const [, link, ...cells] of rows) {
       if (link === 'cut') cut();
