@@ -72,6 +72,7 @@ const COMMANDS: Readonly<Record<string, CommandEntry>> = {
   failovers: { group: 'Cluster:', load: async () => (await import('./commands/failovers.js')).failoversCommand() },
   upgrade: { group: 'Cluster:', load: async () => (await import('./commands/upgrade.js')).upgradeCommand() },
   doctor: { group: 'Cluster:', load: async () => (await import('./commands/doctor.js')).doctorCommand() },
+  top: { group: 'Cluster:', load: async () => (await import('./commands/top.js')).topCommand() },
   completion: {
     group: 'Running:',
     load: async () => (await import('./commands/completion.js')).completionCommand(() => createProgram(['help'])),

@@ -4,6 +4,7 @@ import type { SavedUsers } from '../transfer/backup/format/access.js';
 import type { MoveActivity } from '../transfer/backup/format/documents.js';
 import type { ClusterSettings } from '../transfer/backup/format/settings.js';
 import type { KvorumError } from '../base/errors/error.js';
+import type { LoadView, Measure } from '../base/load-view.js';
 import type { Body } from './answers.js';
 import { percentEncode, toBytes } from './bytes.js';
 import { commandJson, toReplyOrError, type Command, type Reply } from './collections.js';
@@ -73,6 +74,15 @@ export interface RestoreOptions extends CallOptions {
   readonly missing?: boolean;
 }
 
+export interface TopOptions extends CallOptions {
+  /** The duration of the sample, which is added to the timeout. Default: 2. */
+  readonly seconds?: number;
+  /** The measure that ranks the rows. Default: `time`. */
+  readonly by?: Measure;
+  /** The rows per table. Default: 10. */
+  readonly limit?: number;
+}
+
 export interface FunctionLibrary {
   readonly name: string;
   readonly code: Uint8Array;
@@ -103,6 +113,18 @@ export class AdminClient {
   async status(options: CallOptions = {}): Promise<Status> {
     checkOptions('status', options, CALL);
     return (await this.#ask('/status', options)) as Status;
+  }
+
+  /** Samples the load of the whole cluster by user, client, command, key and prefix, with its slowest requests. */
+  async top(options: TopOptions = {}): Promise<LoadView> {
+    checkOptions('top', options, [...CALL, 'by', 'limit', 'seconds']);
+    const { by, limit, seconds = 2, timeoutMs = CHANGE_MS, ...call } = options;
+    // A read would be repeated at the next replica while the sample is still being taken.
+    const request = { kind: 'change', method: 'GET', path: `/admin/top${query({ by, limit, seconds })}` } as const;
+    return (await this.requests.call(request, {
+      ...call,
+      timeoutMs: timeoutMs + seconds * 1000,
+    })) as unknown as LoadView;
   }
 
   /** Whether a replica is ready, by its own checks; `detail` of a failed check is the reason. */

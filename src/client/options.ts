@@ -77,6 +77,7 @@ const ANY: Kind = { wanted: 'anything', fits: () => true };
 const KINDS = {
   after: TEXT,
   all: FLAG,
+  by: TEXT,
   moving: FLAG,
   importing: FLAG,
   missing: FLAG,
@@ -116,6 +117,7 @@ const KINDS = {
   replicas: POSITIVE,
   retryWrites: FLAG,
   reverse: FLAG,
+  seconds: POSITIVE,
   session: SESSION,
   signal: SIGNAL,
   since: COUNT,

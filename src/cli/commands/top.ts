@@ -1,0 +1,145 @@
+import { InvalidArgumentError, Option, type Command } from 'commander';
+import { toKvorumError } from '../../base/errors/error.js';
+import {
+  CAUSE_NAMES,
+  clientText,
+  MEASURE_NAMES,
+  MEASURES,
+  PHASE_NAMES,
+  PHASES,
+  phaseText,
+  ROWS_MAX,
+  SAMPLE_SECONDS_MAX,
+  type Load,
+  type LoadView,
+  type Measure,
+} from '../../base/load-view.js';
+import { setTimeout } from '../../base/timers.js';
+import { printJson } from '../output/json.js';
+import { formatTable } from '../output/table.js';
+import { visible } from '../output/visible.js';
+import { clientCommand, clientOf, positiveNumber, wantsJson } from './client-command.js';
+
+interface TopFlags {
+  readonly seconds?: number;
+  readonly by: Measure;
+  readonly limit?: number;
+  readonly timeout?: number;
+}
+
+const SECONDS = 2;
+const ROWS = 10;
+const WAIT_MS = 10_000;
+/** The tables of a screen, and its lines that are not their rows. */
+const SCREEN = { tables: CAUSE_NAMES.length + 1, otherLines: 2 * (CAUSE_NAMES.length + 1) + 3 } as const;
+/** The characters of a name or key, so that the figures of all rows stay in sight. */
+const CELL_CHARACTERS = 48;
+const CLEAR_SCREEN = '\x1b[H\x1b[J';
+
+const EXAMPLES = `
+In a terminal the view refreshes until Ctrl-C. With --seconds, with -o json or into a pipe, one sample is printed.
+Time is the time of execution: waiting is no load. Needs the role admin.
+
+Examples:
+  $ kvorum top
+  $ kvorum top --by bytes
+  $ kvorum top --seconds 5 -o json`;
+
+function upTo(max: number): (text: string) => number {
+  return (text) => {
+    const value = positiveNumber(text);
+    if (value > max) throw new InvalidArgumentError(`The number must be at most ${max}.`);
+    return value;
+  };
+}
+
+export function topCommand(): Command {
+  return clientCommand('top', 'Show the busiest users, clients, commands and keys, and the slowest requests')
+    .option(
+      '--seconds <n>',
+      `print one sample of this duration, at most ${SAMPLE_SECONDS_MAX}`,
+      upTo(SAMPLE_SECONDS_MAX),
+    )
+    .addOption(new Option('--by <measure>', 'measure that ranks the rows').choices(MEASURE_NAMES).default('time'))
+    .option('--limit <rows>', `rows per table (default: ${ROWS}, or what fits the terminal)`, upTo(ROWS_MAX))
+    .addHelpText('after', EXAMPLES)
+    .action(async (flags: TopFlags, command: Command) => {
+      if (flags.seconds === undefined && process.stdout.isTTY && !wantsJson(command)) return refresh(command, flags);
+      const { by, limit = ROWS, seconds = SECONDS, timeout = WAIT_MS } = flags;
+      const view = await clientOf(command).top({ by, limit, seconds, timeoutMs: timeout });
+      if (wantsJson(command)) printJson(view);
+      else process.stdout.write(`${formatLoad(view, by)}\n`);
+    });
+}
+
+/** Draws sample after sample. Once one has succeeded, an outage is shown and outlasted, since `top` is for incidents. */
+async function refresh(command: Command, { by, limit, timeout = WAIT_MS }: TopFlags): Promise<never> {
+  const { stdout } = process;
+  const client = clientOf(command);
+  stdout.write(`Sampling for ${SECONDS} s\n`);
+  for (let isFirst = true; ; isFirst = false) {
+    const fitting = Math.floor((stdout.rows - SCREEN.otherLines) / SCREEN.tables);
+    try {
+      const rows = limit ?? Math.min(ROWS, Math.max(1, fitting));
+      const view = await client.top({ by, limit: rows, seconds: SECONDS, timeoutMs: timeout });
+      const lines = formatLoad(view, by).split('\n');
+      stdout.write(`${CLEAR_SCREEN}${lines.map((line) => shortened(line, stdout.columns || Infinity)).join('\n')}\n`);
+    } catch (error) {
+      const { message, spec } = toKvorumError(error);
+      if (isFirst || spec.http === 401 || spec.http === 403) throw error;
+      stdout.write(`${CLEAR_SCREEN}No sample: ${visible(message)}\n`);
+      await new Promise<void>((resolve) => setTimeout(resolve, SECONDS * 1000));
+    }
+  }
+}
+
+function shortened(text: string, characters = CELL_CHARACTERS): string {
+  const all = Array.from(text);
+  return all.length > characters ? `${all.slice(0, characters - 1).join('')}…` : text;
+}
+
+function formatLoad(view: LoadView, by: Measure): string {
+  const { replicas, seconds, slowest, total, unanswered } = view;
+  const rates = (load: Load): string[] => [
+    (load.time_ms / seconds).toFixed(1),
+    (load.requests / seconds).toFixed(1),
+    (load.bytes / seconds / 1024).toFixed(1),
+  ];
+  const table = <Row extends Load>(headers: string[], rows: readonly Row[], cells: (row: Row) => string[]): string =>
+    formatTable(
+      ['share %', 'time ms/s', 'requests/s', 'KiB/s', ...headers],
+      rows.map((row) => [
+        ((100 * row[MEASURES[by]]) / (total[MEASURES[by]] || 1)).toFixed(0),
+        ...rates(row),
+        ...cells(row).map((cell) => shortened(cell)),
+      ]),
+    );
+  const [time, requests, kibibytes] = rates(total);
+  const head = [
+    `${replicas.length} of ${replicas.length + unanswered.length} replicas, ${seconds} s, by ${by}: ` +
+      `${time} ms/s, ${requests} requests/s, ${kibibytes} KiB/s`,
+    ...unanswered.map(({ reason, replica }) => visible(`${replica} did not answer: ${reason}`)),
+  ];
+  const slow = formatTable(
+    ['slowest ms', ...Object.values(PHASES), 'command', 'client', 'replica', 'key'],
+    slowest.map((request) => [
+      request.total_ms.toFixed(1),
+      ...PHASE_NAMES.map((phase) => phaseText(request, phase)),
+      ...[request.command, clientText(request), request.replica, request.key ?? '-'].map((cell) => shortened(cell)),
+    ]),
+  );
+  return [
+    head.join('\n'),
+    table(['user'], view.users, ({ user }) => [user]),
+    table(['client', 'user', 'protocol', 'replicas'], view.clients, (row) => [
+      clientText(row),
+      row.user,
+      row.protocol,
+      row.replicas.join(' '),
+    ]),
+    table(['command', 'protocol'], view.commands, ({ command, protocol }) => [command, protocol]),
+    table(['key', 'keyspace'], view.keys, ({ key, keyspace }) => [key, keyspace]),
+    table(['prefix', 'keyspace'], view.prefixes, ({ keyspace, prefix }) => [prefix, keyspace]),
+    slowest.length === 0 ? 'No slow request' : slow,
+  ].join('\n\n');
+}
