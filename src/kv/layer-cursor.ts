@@ -5,7 +5,7 @@ import { KeyMerge } from './key-merge.js';
 import type { LayerCodec } from './layers.js';
 import type { Memtable } from './memtable.js';
 import { PROGRESS_CHANGES, type Overlay } from './overlay.js';
-import type { KvBase } from './records.js';
+import type { KvBase, RecordCursor } from './records.js';
 import type { KeyString } from './types.js';
 
 /** A cursor over the live keys of a map, with their values. */
@@ -156,17 +156,15 @@ function droppedBy<T>(memtables: readonly Memtable<T>[]): HiddenRange {
   };
 }
 
-/** A cursor over the checkpoint's records with one prefix. */
-class RecordCursor implements KeyCursor {
+/** The cursor of a checkpoint that has only ranges. */
+class RangeCursor implements RecordCursor {
   key: KeyString | null = null;
-  record: Uint8Array | null = null;
+  record: Uint8Array = new Uint8Array(0);
   readonly #prefix: string;
   readonly #iterator: Iterator<readonly [string, Uint8Array]>;
 
-  constructor(base: KvBase, prefix: string, prefixEnd: string, { end, loan, mayOmit, reverse, start }: Span) {
+  constructor(prefix: string, records: ReturnType<KvBase['range']>) {
     this.#prefix = prefix;
-    const sieved = loan && mayOmit ? { ...loan, mayOmit: (key: string) => mayOmit(key.slice(prefix.length)) } : loan;
-    const records = base.range(prefix + start, end === null ? prefixEnd : prefix + end, reverse, sieved);
     this.#iterator = records[Symbol.iterator]();
     this.advance();
   }
@@ -174,7 +172,7 @@ class RecordCursor implements KeyCursor {
   advance(): void {
     const next = this.#iterator.next();
     if (next.done === true) {
-      this.key = this.record = null;
+      this.key = null;
       return;
     }
     const [key, record] = next.value;
@@ -189,19 +187,27 @@ class RecordCursor implements KeyCursor {
   }
 }
 
+function recordCursor(base: KvBase, { prefix, prefixEnd }: LayerCodec<unknown>, span: Span): RecordCursor {
+  const { loan, mayOmit, reverse } = span;
+  const start = prefix + span.start;
+  const end = span.end === null ? prefixEnd : prefix + span.end;
+  if (base.cursor === undefined) return new RangeCursor(prefix, base.range(start, end, reverse, loan));
+  return base.cursor(prefix, start, end, reverse, loan && mayOmit ? { ...loan, mayOmit } : loan);
+}
+
 /** A cursor over the checkpoint, without the ranges that `memtables` have dropped. */
 export class BaseCursor<T> extends SkippingCursor<RecordCursor> implements ValueCursor<T> {
   readonly skipped = 0;
   readonly #codec: LayerCodec<T>;
 
   constructor(base: KvBase, codec: LayerCodec<T>, span: Span, memtables: readonly Memtable<T>[]) {
-    super((rest) => new RecordCursor(base, codec.prefix, codec.prefixEnd, rest), span, droppedBy(memtables));
+    super((rest) => recordCursor(base, codec, rest), span, droppedBy(memtables));
     this.#codec = codec;
   }
 
   get value(): T {
     const { key, record } = this.source;
-    assert(key !== null && record !== null, 'a cursor at its end has no value');
+    assert(key !== null, 'a cursor at its end has no value');
     return this.#codec.decode(key, record);
   }
 }

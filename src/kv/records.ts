@@ -56,6 +56,15 @@ export const WHOLE_RECORDS: Loan = { headBytes: 0, needsTail: () => true };
 /** Omits the values of strings. An item's metadata is at most 4 bytes and 4 varints; a typed item begins with two zeros. */
 export const ITEM_HEADS: Loan = { headBytes: 48, needsTail: (record) => record[0] === 0 && record[1] === 0 };
 
+/** A position among the records with one prefix. It holds files until it has reached its end, or is closed. */
+export interface RecordCursor {
+  /** The current key without the prefix; null at the end. */
+  readonly key: string | null;
+  readonly record: Uint8Array;
+  advance(): void;
+  close(): void;
+}
+
 /** Read access to the last durable checkpoint; implemented by CheckpointReader in storage. */
 export interface KvBase {
   /** Reads one checkpoint record. The caller may retain the returned bytes. */
@@ -70,6 +79,8 @@ export interface KvBase {
     isReverse?: boolean,
     loan?: Loan,
   ): Iterable<readonly [key: string, value: Uint8Array]>;
+  /** Like `range`, for records that all begin with `prefix`. The loan's `mayOmit` gets their keys without it. */
+  cursor?(prefix: string, start: string, end: string, isReverse: boolean, loan?: Loan): RecordCursor;
   /** The seats of the records in [start, end), for one turn. A borrowed value lasts until the next read. */
   seats?(start: string, end: string, loan?: Loan): Seats<readonly [key: string, value: Uint8Array]>;
 }

@@ -11,7 +11,7 @@ import type { PlacedQuorum } from '../engines/semisync/messages.js';
 import type { RepairRecord } from './repair-record.js';
 import type { ReserveFile } from './reserve.js';
 import type { RunStats } from './runs/stats.js';
-import type { Loan } from '../kv/records.js';
+import type { Loan, RecordCursor } from '../kv/records.js';
 
 /**
  * The contract of a replica's storage: one write-ahead log for all groups, and one checkpoint store per group. `wal/`
@@ -139,6 +139,8 @@ export interface CheckpointReader {
     isReverse?: boolean,
     loan?: Loan,
   ): Iterable<readonly [key: string, value: Uint8Array]>;
+  /** See KvBase.cursor. */
+  cursor?(prefix: string, start: string, end: string, isReverse: boolean, loan?: Loan): RecordCursor;
   /** The seats of the records in [start, end), for one turn. A borrowed value lasts until the next read. */
   seats?(start: string, end: string, loan?: Loan): Seats<readonly [key: string, value: Uint8Array]>;
 }

@@ -22,6 +22,7 @@ import { storageError } from './errors.js';
 import { fillBatch, flushBatch } from './flush.js';
 import { encodeManifest } from './manifest.js';
 import { garbageBytes } from './merge-policy.js';
+import { PairCursor } from './pair-cursor.js';
 import { spanOf, UNBOUNDED, unite, type Span } from './record.js';
 import { RunCursor } from './run-cursor.js';
 import type { RunHost } from './run-host.js';
@@ -33,7 +34,7 @@ import type { Table } from './table.js';
 import { manifestOf, VersionSet } from './version-set.js';
 import type { Pair, Version } from './version.js';
 import { LIMITS } from '../../base/limits.js';
-import type { Loan } from '../../kv/records.js';
+import type { Loan, RecordCursor } from '../../kv/records.js';
 
 /** The checkpoint store of one group as a log-structured merge tree; see DESIGN.md. */
 export class RunStore implements CheckpointStore {
@@ -130,6 +131,12 @@ export class RunStore implements CheckpointStore {
     } finally {
       this.#versions.unpin(version);
     }
+  }
+
+  cursor(prefix: string, start: string, end: string, isReverse: boolean, loan?: Loan): RecordCursor {
+    const version = this.#pin();
+    const unpin = (): void => this.#versions.unpin(version);
+    return new PairCursor(version.runs, prefix, spanOf(start, end), isReverse, loan, unpin);
   }
 
   seats(start: string, end: string, loan?: Loan): Seats<Pair> {

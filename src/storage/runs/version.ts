@@ -1,8 +1,8 @@
 import type { CheckpointMark } from '../storage.js';
-import { MergeCursor } from './merge-cursor.js';
+import { PairCursor } from './pair-cursor.js';
 import { higher, TOMBSTONE } from './record.js';
 import { lookUp, tablesOf, type Run } from './run.js';
-import { readsHeads, type Table } from './table.js';
+import type { Table } from './table.js';
 import type { Loan } from '../../kv/records.js';
 
 export type Pair = readonly [key: string, value: Uint8Array];
@@ -49,14 +49,9 @@ export class Version implements VersionContent {
 
   /** Iterates over the live pairs in [start, end). The caller pins the version. A borrowed value lasts one step. */
   *pairs(start: string, end: string, isReverse: boolean, loan?: Loan): Generator<Pair, void> {
-    const cursor = new MergeCursor(this.runs, start, end, isReverse, readsHeads(loan));
+    const cursor = new PairCursor(this.runs, '', [start, end], isReverse, loan, () => undefined);
     try {
-      for (let record = cursor.skipTombstones(); record !== null; record = cursor.skipTombstones()) {
-        const { key } = record;
-        if (loan?.mayOmit?.(key) !== true)
-          yield [key, loan === undefined ? record.copyValue() : record.lendValue(loan)];
-        cursor.advance();
-      }
+      for (; cursor.key !== null; cursor.advance()) yield [cursor.key, cursor.record];
     } finally {
       cursor.close();
     }

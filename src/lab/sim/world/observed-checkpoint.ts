@@ -34,6 +34,8 @@ export interface CheckpointObserver extends CheckedDisk {
  * same changes, and reports it to the checks.
  */
 export class ObservedCheckpoint implements CheckpointStore {
+  readonly cursor?: NonNullable<CheckpointStore['cursor']>;
+  readonly seats?: NonNullable<CheckpointStore['seats']>;
   readonly #store: CheckpointStore;
   readonly #prng: Prng;
   readonly #observer: CheckpointObserver;
@@ -44,6 +46,8 @@ export class ObservedCheckpoint implements CheckpointStore {
     this.#store = store;
     this.#prng = prng;
     this.#observer = observer;
+    if (store.cursor) this.cursor = store.cursor.bind(store);
+    if (store.seats) this.seats = store.seats.bind(store);
     if (store.mark !== null) observer.onFound(store.mark);
   }
 
