@@ -30,9 +30,20 @@ interface PageRange {
 export function sieveOf(pattern: NonNullable<ScanOptions['readsAhead']>, budget: Budget): (key: KeyString) => boolean {
   return (key) => {
     budget.chargeLocal(WORK.scannedKey + matchWork(pattern.glob, key.length));
-    // The verdict depends on the key alone, because every layer that has the key asks, and a page may be read twice.
-    return !pattern.matches(key) && keyHash(key, SIEVE_SEED) % UNMATCHED_KEYS_PER_ENTRY !== 0;
+    return isSievedOut(key, pattern, UNMATCHED_KEYS_PER_ENTRY);
   };
+}
+
+/**
+ * True for the keys that do not match, except one in `keysPerEntry`. The verdict depends on the key alone, because every
+ * layer that has the key asks, and a page may be read twice.
+ */
+export function isSievedOut(
+  key: KeyString,
+  pattern: { matches(key: KeyString): boolean },
+  keysPerEntry: number,
+): boolean {
+  return !pattern.matches(key) && keyHash(key, SIEVE_SEED) % keysPerEntry !== 0;
 }
 
 /**

@@ -11,6 +11,7 @@ import { globMatcher, type GlobMatcher } from '../../../base/glob.js';
 import { nextTurn } from '../../../base/timers.js';
 import { stringOf } from '../../../commands/arguments.js';
 import { candidates, KEYS_BYTES_MAX } from '../../../commands/matching.js';
+import { isSievedOut } from '../../../commands/read-ahead.js';
 import { isError } from '../../../commands/replies.js';
 import type { Reply } from '../../../commands/types.js';
 import { withoutUses } from '../../../kv/eviction/no-touch.js';
@@ -19,6 +20,7 @@ import type { KeyFeed, KeyObserver } from '../../../replica/change-feed.js';
 import type { Keyspace } from '../../../replica/router.js';
 import { groupsOf } from '../../../replica/routing/keyspace-admin.js';
 import { runReadCall } from '../../../replica/routing/read-call.js';
+import { stepsPerByte } from '../../../replica/streams/pubsub/costs.js';
 import { readOf } from '../keyspace-promises.js';
 import { pagePerMatch } from '../patterns.js';
 import { ReplyWriter } from '../reply-writer.js';
@@ -31,6 +33,11 @@ const SMALL_LISTING_BYTES = 16 * 1024;
 /** The heap of the changed keys per byte that a listing may have, and of one such key besides its name. */
 const CHANGED_SHARE = 1 / 8;
 const CHANGED_KEY_BYTES = 80;
+/**
+ * A slice omits all but one in so many keys that do not match, each at a fraction of an entry's cost. A key whose match
+ * takes more steps stays an entry, so that the bounds of the slice count it.
+ */
+const SIEVE = { keysPerEntry: 8, stepsMax: 256 } as const;
 
 /** The keys of a listing. They are encoded at once, because millions of short strings would fill the heap. */
 class Listing {
@@ -166,8 +173,12 @@ function sliceOf(pattern: string): ScanOptions {
 async function listInSlices(read: SlicedRead, pattern: string, judge: Judge, bytesMax: number): Promise<Listing> {
   const matches = globMatcher(pattern);
   const listing = new Listing();
-  for await (const items of pagesOf(read, sliceOf(pattern), (reader, start) => judge.onState(reader, start))) {
-    listing.add(items.flatMap(([key]) => (matches(key) ? [key] : [])));
+  const [sieve, keyBytesMax] = [{ matches }, SIEVE.stepsMax / stepsPerByte(pattern)];
+  const mayOmit = (key: KeyString): boolean => key.length <= keyBytesMax && isSievedOut(key, sieve, SIEVE.keysPerEntry);
+  // Every key in the range of a plain prefix matches.
+  const slice = keyBytesMax === Infinity ? sliceOf(pattern) : { ...sliceOf(pattern), mayOmit };
+  for await (const items of pagesOf(read, slice, (reader, start) => judge.onState(reader, start))) {
+    listing.add(items.map(([key]) => key).filter(matches));
     if (!judge.isExact || listing.bytes > bytesMax) break;
   }
   return listing;
