@@ -682,8 +682,8 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
       replies.writeReady();
       if (this.#withholdsReplies() || replies.out.length === 0) break;
       if (this.server.quota !== null) this.#countBytes(replies.out.length);
-      const bytes = replies.out.take();
-      if (!this.#isUnreachable) socket.write(bytes);
+      const parts = replies.out.takeParts();
+      if (!this.#isUnreachable) writeParts(socket, parts);
       replies.socketBytes = this.#socketBytes;
       // The kernel has copied all bytes, so the buffer can be reused.
       if (replies.socketBytes === 0) replies.out.giveBack();
@@ -825,4 +825,12 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     this.#countBuffers();
     this.server.onClosed(this);
   }
+}
+
+/** Writes the parts with one system call. */
+function writeParts(socket: ClientSocket, parts: readonly Uint8Array[]): void {
+  if (parts.length === 1) return void socket.write(parts[0] as Uint8Array);
+  socket.cork?.();
+  for (const part of parts) socket.write(part);
+  socket.uncork?.();
 }

@@ -28,7 +28,7 @@ const words = new DataView(scratch.buffer);
 /** The part of a ReplyWriter that the encoder uses. */
 interface Output {
   raw(bytes: Uint8Array): void;
-  bulk(source: Uint8Array, start: number, end: number): void;
+  stored(source: Uint8Array, start: number, end: number): void;
   endPart(): void;
 }
 
@@ -111,7 +111,7 @@ function encodeStep(out: Output, { bounds, parts }: RangeReply, first: number, i
     else if (typeof part === 'string') at = writeLine(writeHeader(at, end - start), part, start, end);
     else if (end - start > STRING_BYTES_MAX) {
       out.raw(scratch.subarray(OUTPUT_AT, at));
-      out.bulk(part, start, end);
+      out.stored(part, start, end);
       return index + 1;
     } else {
       if (part !== windowed || start < windowAt || end > windowAt + WINDOW_BYTES) {

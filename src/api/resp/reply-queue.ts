@@ -266,7 +266,7 @@ export class ReplyQueue {
   settleValue(token: number, value: Item | undefined): void {
     if (!this.#isNext(token) || value?.type !== undefined) return this.settle(token, PHASE.found, value);
     if (value === undefined) this.out.nil();
-    else this.out.bulk(value.source, value.start, value.end);
+    else this.out.stored(value.source, value.start, value.end);
     this.#onWritten(token);
   }
 

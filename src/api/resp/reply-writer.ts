@@ -19,11 +19,14 @@ const INITIAL_BYTES = 16 * 1024;
 const LOOP_BYTES_MAX = 40;
 /** The bytes of a reply between two progress reports: a few milliseconds if they are all doubles. */
 const PROGRESS_BYTES = 16 * 1024;
+/** The length from which a stored value goes to the socket as it is. A shorter one is copied, which saves two writes. */
+const LENT_BYTES_MIN = 32 * 1024;
 const NIL_ARRAY = Buffer.from('*-1\r\n');
 
 /**
  * Encodes replies into a growing buffer. `take` hands the bytes over, and `giveBack` returns their buffer for reuse, so
- * a busy connection needs only one.
+ * a busy connection needs only one. Large stored values are lent: they stay where they are, and only their place in the
+ * buffer is noted.
  */
 export class ReplyWriter {
   version: RespVersion = 2;
@@ -31,12 +34,15 @@ export class ReplyWriter {
   #length = 0;
   readonly #onProgress: (() => void) | undefined;
   #reportedLength = 0;
+  readonly #wordError: ((message: string) => string) | undefined;
+  /** The lent values, each with the offset in the buffer before which it is sent. */
+  readonly #lent: { readonly at: number; readonly value: Uint8Array }[] = [];
+  #lentBytes = 0;
 
-  /** `onProgress` is called while a large reply is encoded, so that the replica keeps sending heartbeats. */ readonly #wordError:
-    | ((message: string) => string)
-    | undefined;
-
-  /** `wordError` gives the final text of each error, also of one inside another reply. */
+  /**
+   * `onProgress` is called while a large reply is encoded, so that the replica keeps sending heartbeats. `wordError` gives
+   * the final text of each error, also of one inside another reply.
+   */
   constructor(onProgress?: () => void, wordError?: (message: string) => string) {
     this.#wordError = wordError;
     this.#onProgress = onProgress;
@@ -50,7 +56,7 @@ export class ReplyWriter {
   }
 
   get length(): number {
-    return this.#length;
+    return this.#length + this.#lentBytes;
   }
 
   get capacity(): number {
@@ -59,6 +65,7 @@ export class ReplyWriter {
 
   /** Hands over the bytes written since the last `take`, together with their buffer. */
   take(): Buffer {
+    if (this.#lentBytes > 0) return this.takeCopy();
     const buffer = this.#buffer;
     if (buffer === null) return Buffer.alloc(0);
     const bytes = buffer.subarray(0, this.#length);
@@ -66,6 +73,32 @@ export class ReplyWriter {
     this.#buffer = null;
     this.#length = 0;
     return bytes;
+  }
+
+  /** Like `take`, for a socket: the parts of the buffer alternate with the lent values. */
+  takeParts(): readonly Uint8Array[] {
+    if (this.#lentBytes === 0) return [this.take()];
+    const parts = this.#parts();
+    this.#forgetLent(0);
+    this.take();
+    return parts;
+  }
+
+  #parts(): Uint8Array[] {
+    const buffer = this.#reserve(0);
+    const parts: Uint8Array[] = [];
+    let from = 0;
+    for (const { at, value } of this.#lent) {
+      parts.push(buffer.subarray(from, at), value);
+      from = at;
+    }
+    parts.push(buffer.subarray(from, this.#length));
+    return parts;
+  }
+
+  /** Forgets the values that were lent after `mark`. A value follows its header, so none lies at a mark. */
+  #forgetLent(mark: number): void {
+    while ((this.#lent.at(-1)?.at ?? 0) > mark) this.#lentBytes -= this.#lent.pop()?.value.length ?? 0;
   }
 
   /** The buffer of the last take, until it is given back or forgotten. */
@@ -93,9 +126,13 @@ export class ReplyWriter {
 
   /** Returns a copy of the bytes written so far, and starts over in the same buffer. */
   takeCopy(): Buffer {
-    const copy = Buffer.allocUnsafeSlow(this.#length);
-    if (this.#buffer !== null) this.#buffer.copy(copy, 0, 0, this.#length);
-    this.#length = 0;
+    const copy = Buffer.allocUnsafeSlow(this.length);
+    let at = 0;
+    for (const part of this.#buffer === null ? [] : this.#parts()) {
+      copy.set(part, at);
+      at += part.length;
+    }
+    this.rewind(0);
     return copy;
   }
 
@@ -108,6 +145,7 @@ export class ReplyWriter {
   rewind(mark: number): void {
     assert(mark <= this.#length, 'a mark lies behind the end');
     this.#length = mark;
+    this.#forgetLent(mark);
   }
 
   /** The type byte of the reply that begins at `mark`; -1 when there is none. */
@@ -248,6 +286,15 @@ export class ReplyWriter {
     this.#crlf(buffer);
   }
 
+  /** Like `bulk`, for bytes that never change, such as the value of an item. */
+  stored(source: Uint8Array, start = 0, end = source.length): void {
+    if (end - start < LENT_BYTES_MIN) return this.bulk(source, start, end);
+    this.#header(36, end - start);
+    this.#lent.push({ at: this.#length, value: source.subarray(start, end) });
+    this.#lentBytes += end - start;
+    this.#crlf(this.#reserve(2));
+  }
+
   /** Writes text as a UTF-8 bulk string. */
   text(value: string): void {
     this.bulk(Buffer.from(value, 'utf8'));
@@ -306,11 +353,11 @@ export class ReplyWriter {
   }
 }
 
-/** Writes the reply of a call in the connection's protocol version. */
+/** Writes the reply of a call in the connection's protocol version. Its bytes must not change afterwards. */
 export function writeReply(out: ReplyWriter, reply: Reply | RangeReply): void {
   if (reply === null) out.nil();
   else if (typeof reply === 'number' || typeof reply === 'bigint') out.integer(reply);
-  else if (reply instanceof Uint8Array) out.bulk(reply);
+  else if (reply instanceof Uint8Array) out.stored(reply);
   else if (reply instanceof RangeReply) out.range(reply);
   else if (isList(reply)) {
     out.array(reply.length);

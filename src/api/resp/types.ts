@@ -66,6 +66,9 @@ export interface ClientSocket {
   on(event: 'drain' | 'end' | 'error' | 'writeError' | 'close', listener: () => void): unknown;
   once(event: 'close', listener: () => void): unknown;
   write(data: Uint8Array | string): unknown;
+  /** Collects the writes until `uncork`, which sends them together. */
+  cork?(): void;
+  uncork?(): void;
   /** Takes input that a paused socket has buffered; null if there is none. */
   read?(): Buffer | null;
   pause(): unknown;

@@ -166,7 +166,7 @@ export const GET: RespCommand = readCommand<string, Item | undefined>({
   look: (reader, key) => reader.get(key),
   answer(out, item) {
     if (item === undefined) out.nil();
-    else if (item.type === undefined) out.bulk(item.source, item.start, item.end);
+    else if (item.type === undefined) out.stored(item.source, item.start, item.end);
     else out.error(WRONG_TYPE.error);
   },
 });
