@@ -46,8 +46,8 @@ const FEW_ARGUMENTS = 32;
 export class Dispatcher {
   readonly data: DataCommands;
   readonly #connection: DispatchedConnection;
-  /** The pending command, if there is one, is a WAIT. */
-  #waits = false;
+  /** The pending commands, if there are any, are a WAIT or overlapping reads. Data commands wait for their replies. */
+  #awaited: 'wait' | 'overlapping' | null = null;
   #blocked: Blocked | null = null;
   #isHeld = false;
   /** The current request has been charged to the quota. */
@@ -69,7 +69,7 @@ export class Dispatcher {
 
   /** True while the connection is blocked in WAIT. */
   get waits(): boolean {
-    return this.#waits && this.#connection.replies.pending > 0;
+    return this.#awaited === 'wait' && this.#connection.replies.pending > 0;
   }
 
   /** Ends a blocked command. Returns false if there is none. */
@@ -304,19 +304,21 @@ export class Dispatcher {
         this.#wait(command, nowMs);
         return true;
       }
-      case 'later':
-        if (replies.slots.size > 0 || this.data.awaitsPeers(command)) return false;
+      case 'later': {
+        const joins = command.overlaps === true && this.#awaited === 'overlapping';
+        if ((replies.slots.size > 0 && !joins) || this.data.awaitsPeers(command)) return false;
         this.#answerLater(command, nowMs);
         return true;
+      }
       default:
         return unreachable(command);
     }
   }
 
-  /** Starts a data command, unless it follows a WAIT that is not answered yet. */
+  /** Starts a data command, unless it follows a WAIT or overlapping reads that are not answered yet. */
   #inOrder(command: AnyReadCommand | WriteCommand, nowMs: number): boolean {
-    if (this.#connection.replies.pending === 0) this.#waits = false;
-    return !this.#waits && this.data.start(command, nowMs) === null;
+    if (this.#connection.replies.pending === 0) this.#awaited = null;
+    return this.#awaited === null && this.data.start(command, nowMs) === null;
   }
 
   #runLocal(command: LocalCommand, nowMs: number): void {
@@ -337,7 +339,7 @@ export class Dispatcher {
       connection.replies.local(command, nowMs, atOnce);
       return;
     }
-    this.#waits = true;
+    this.#awaited = 'wait';
     this.#blocked = new Blocked(connection, command, waiting, nowMs);
   }
 
@@ -350,9 +352,11 @@ export class Dispatcher {
       return;
     }
     const token = replies.open(command, null, nowMs);
-    this.#isHeld = true;
+    const holds = command.overlaps !== true;
+    if (holds) this.#isHeld = true;
+    else this.#awaited = 'overlapping';
     const end = (settle: () => void): void => {
-      this.#isHeld = false;
+      if (holds) this.#isHeld = false;
       if (connection.closed) return;
       settle();
       connection.scheduleFlush();

@@ -34,6 +34,17 @@ t.test('OBJECT IDLETIME counts a use at any replica', async (t) => {
   t.strictSame(await cleaner('OBJECT IDLETIME none'), ['$-1']);
 });
 
+t.test('pipelined OBJECT IDLETIMEs share their requests to the peers, and precede the next commands', async (t) => {
+  const asked = t.capture(cluster.node('n1').router, 'peerIdleSeconds', () => answer);
+  let release = (_seconds: number): void => undefined;
+  const answer = new Promise<number>((resolve) => (release = resolve));
+  const replies = cleaner('SELECT default', 'OBJECT IDLETIME unused', 'OBJECT IDLETIME web', 'DEL web');
+  await until('both questions', () => asked.calls.length === 2);
+  t.strictSame(await user('SELECT default', 'EXISTS web'), ['+OK', ':1']);
+  release(0);
+  t.strictSame(await replies, ['+OK', ':0', ':0', ':1']);
+});
+
 t.test('OBJECT IDLETIME answers without a replica that is down', async (t) => {
   await cluster.kill((await cluster.agreedLeader()) === 'n3' ? 'n2' : 'n3');
   t.matchStrict((await cleaner('SELECT default', 'OBJECT IDLETIME unused'))[1], /^:\d+$/);

@@ -133,6 +133,8 @@ export type Answer = (out: ReplyWriter) => void;
  */
 export interface LaterCommand extends CommandFacts {
   readonly kind: 'later';
+  /** True for a read that may run beside the next requests of this kind. Data commands wait for all of them. */
+  readonly overlaps?: boolean;
   /** `request` is valid only until `run` returns. A rejected promise becomes an error reply. */
   run(client: Client, request: Request): Answer | Promise<Answer>;
 }

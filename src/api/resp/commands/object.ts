@@ -44,10 +44,13 @@ async function idleTimeOf(client: Client, key: KeyString): Promise<Answer> {
   return (out) => (exists ? out.integer(Math.min(account.recency.idleSeconds(hash), elsewhere)) : out.nil());
 }
 
-function withPeers(_client: Client, request: Request): LaterCommand | null {
+function withPeers(client: Client, request: Request): LaterCommand | null {
   if (request.count !== 3 || !request.is(1, 'idletime')) return null;
   const key = request.byteString(2);
-  return { ...OBJECT_CALL, kind: 'later', run: (client) => idleTimeOf(client, key) };
+  // Reads of other replicas could overtake each other.
+  const { isRemote, partitions } = keyspaceOf(client);
+  const overlaps = partitions === undefined && isRemote !== true;
+  return { ...OBJECT_CALL, kind: 'later', overlaps, run: () => idleTimeOf(client, key) };
 }
 
 export const OBJECT: RespCommand = readCommand<readonly [Arguments, Settings], Reply>({
