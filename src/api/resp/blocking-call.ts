@@ -34,18 +34,14 @@ export class BlockingCall {
   constructor(
     connection: BlockingConnection,
     command: RespCommand,
-    { args, consistency, keyspace, spec, wait }: Omit<BlockingRequest, 'onBlocked' | 'onEnd'>,
+    request: Omit<BlockingRequest, 'onBlocked' | 'onEnd'>,
     startedMs: number,
   ) {
     this.#connection = connection;
     this.#token = connection.replies.open(command, null, startedMs);
     this.#call = connection.server.blockedCalls.begin({
+      ...request,
       author: connection.author,
-      keyspace,
-      spec,
-      args,
-      wait,
-      consistency,
       onBlocked: () => this.#onBlocked(),
       onEnd: (outcome) => this.#onEnd(outcome),
     });

@@ -146,12 +146,25 @@ export class DataCommands {
     if (command.blocks !== undefined && !isReleased) {
       const args = request.copyArguments();
       const wait = command.blocks(args);
-      if (wait !== null && replies.pending > 0) return 'earlier-replies';
+      if (wait !== null && replies.pending > 0 && !this.#attemptsBehindWrites(command, wait)) return 'earlier-replies';
       if (wait !== null) return this.awaitsPeers(command) ? 'woken-clients' : this.#block(command, args, wait, nowMs);
     }
     if (command.kind === 'read')
       return this.#orderOfRead(command) ?? this.throttle.admitRead(command) ?? this.#startRead(command, nowMs);
     return this.#orderOfWrite(command) ?? this.throttle.admitWrite(command, nowMs) ?? this.#startWrite(command, nowMs);
+  }
+
+  /**
+   * True if a blocking command may join the commit of the pending writes, as a worker's next pop joins its acknowledgement.
+   * Its attempt follows them in one log, and no waiting client has a prior claim to what they push.
+   */
+  #attemptsBehindWrites(command: AnyReadCommand | WriteCommand, { sources }: Wait): boolean {
+    const { keyspace, replies, server } = this.#connection;
+    if (command.kind !== 'write' || replies.pending > replies.pendingWrites || this.#writesTo !== keyspace)
+      return false;
+    if (keyspace.partitions !== undefined || keyspace.isRerouting === true) return false;
+    if (sources.some(({ key }) => server.blockedCalls.hasIdleCalls(keyspace, key))) return false;
+    return this.#orderOfWrite(command) === null;
   }
 
   #orderOfRead(command: AnyReadCommand): OrderWait | null {
@@ -298,7 +311,9 @@ export class DataCommands {
       // A blocking command such as BLMOVE also pushes an element, which may wake other clients.
       if (spec.creates) this.#mayHaveWoken = true;
       for (const { key } of wait.sources) connection.server.peerWaiters.announce(keyspace.name, key);
-      this.#blocking = new BlockingCall(connection, command, { keyspace, spec, args, wait, consistency }, nowMs);
+      const followsWrites = connection.replies.pending > 0;
+      const blocking = { keyspace, spec, args, wait, consistency, followsWrites };
+      this.#blocking = new BlockingCall(connection, command, blocking, nowMs);
     }
     return null;
   }

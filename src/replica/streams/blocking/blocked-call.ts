@@ -60,6 +60,8 @@ export interface BlockingRequest {
   readonly wait: Wait;
   /** The consistency of the call's reads; `currentConsistency` for a call that writes. */
   readonly consistency: Consistency;
+  /** True if the client's earlier writes are still in flight. Only an attempt is ordered behind them, so one precedes the first check. */
+  readonly followsWrites?: boolean;
   /** Called at most once, when the call begins to wait. */
   onBlocked(): void;
   /** Called once, possibly before `begin` returns. */
@@ -110,7 +112,7 @@ export class BlockedCall implements Queued {
   #isChecked = false;
   /** True once a check or an attempt has found all keys empty, so that the call may time out. */
   #hasFoundNothing = false;
-  /** The first place for which a call that leaves a trace has not run yet. */
+  /** The first place for which a call that leaves a trace, or follows writes, has not run yet. */
   #untraced: number;
   #isExpired = false;
   #isAnnounced = false;
@@ -124,7 +126,7 @@ export class BlockedCall implements Queued {
   constructor(host: CallHost, request: BlockingRequest) {
     this.#host = host;
     this.request = request;
-    this.#untraced = request.wait.leavesTrace === true ? 0 : Infinity;
+    this.#untraced = request.wait.leavesTrace === true || request.followsWrites === true ? 0 : Infinity;
     this.demand = Math.min(request.wait.demand, DEMAND_MAX);
     this.#deadlineMs = host.runtime.clock.monotonicMs() + request.wait.timeoutMs;
     pinHiddenClass(this);

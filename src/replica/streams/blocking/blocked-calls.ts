@@ -97,6 +97,11 @@ export class BlockedCalls {
     return queues !== undefined && keys.some((key) => queues.has(key));
   }
 
+  /** True if a call is owed the next supply of the key, so that no later call may attempt before it. */
+  hasIdleCalls(keyspace: Keyspace, key: KeyString): boolean {
+    return this.#keyspaces.get(keyspace)?.hasIdleCalls(key) === true;
+  }
+
   /**
    * Submits the pops that a write will cause right behind it, so that its client's next write need not wait for them.
    * Returns the calls for which that is not possible, or null.

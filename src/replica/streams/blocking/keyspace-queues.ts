@@ -61,6 +61,11 @@ export class KeyspaceQueues implements CallHost {
     return this.#keys.has(key);
   }
 
+  hasIdleCalls(key: KeyString): boolean {
+    for (const queue of this.#keys.get(key) ?? []) if (queue.hasIdleCalls) return true;
+    return false;
+  }
+
   /** See BlockedCalls.serveBehind. */
   serveBehind({ isPending, keys, supply }: WakingWrite): Unserved | null {
     const unserved = new Set<Unserved>();

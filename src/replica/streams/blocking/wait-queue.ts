@@ -148,6 +148,11 @@ export class WaitQueue {
     if (feed === undefined) this.#holdRead();
   };
 
+  /** True if a call has no attempt in flight, and so is owed the next supply. */
+  get hasIdleCalls(): boolean {
+    return this.#idleCalls > 0;
+  }
+
   get #idleCalls(): number {
     return this.calls.size - this.#busyCalls;
   }

@@ -41,6 +41,30 @@ for (const [place, keyspace, isLeader] of PLACES) {
   });
 }
 
+for (const [place, keyspace, isLeader] of PLACES) {
+  t.test(`at ${place}, a blocking pop shares the commit of the writes before it, and sees them`, async (t) => {
+    const { cluster } = await startVirtualRedis(t, { replicas: 3, keyspaces: { default: keyspace } });
+    const node = await (isLeader ? cluster.leader() : cluster.follower());
+    const [worker, other] = [connectTo(node), connectTo(node)];
+    const pipeline = async (...commands: string[]) => {
+      worker.send(...commands);
+      await cluster.sleep(500);
+      return worker.take();
+    };
+    await pipeline('RPUSH k old');
+    let writes = 0;
+    worker.on('written', () => writes++);
+    t.strictSame(await pipeline('SET done 1', 'BRPOPLPUSH k busy 0.001'), ['+OK', 'old']);
+    t.equal(writes, 1, 'one turn answers both');
+    t.strictSame(await pipeline('RPUSH k own', 'BRPOPLPUSH k busy 0.001'), [':1', 'own']);
+    t.strictSame(await pipeline('RPUSH k gone', 'DEL k', 'BRPOPLPUSH k busy 0'), [':1', ':1']);
+    t.strictSame(await pipeline(), [], 'the pop blocks');
+    other.send('RPUSH k first', 'BRPOPLPUSH k busy 0.001');
+    t.strictSame(await pipeline(), ['first'], 'a blocked client comes before the pusher');
+    t.strictSame(other.take(), [':1', '*-1']);
+  });
+}
+
 t.test('INFO of another client does not wait for a pop that cannot commit', async (t) => {
   const { cluster } = await startVirtualRedis(t, { replicas: 3 });
   const node = await cluster.leader();

@@ -109,7 +109,9 @@ export function consumer(parts: ClientParts): MixedClient {
   const pop = async (queue: QueueCheck, { blocks, words }: Pop): Promise<readonly [HistoryId, Reply]> => {
     if (blocks) {
       const redis = await connect();
-      const [reply = null] = await redis.send([words], pick(prng, PATIENCE_MS));
+      // A worker pipelines its next pop behind the end of its last job.
+      const pipeline = chance(prng, 0.5) ? [['del', `${queue.key}:done`], words] : [words];
+      const reply = (await redis.send(pipeline, pick(prng, PATIENCE_MS))).at(-1) ?? null;
       if (isError(reply)) throw new KvorumError(isUnknown(reply) ? 'outcome_unknown' : 'busy');
       return [redis.history, reply];
     }
