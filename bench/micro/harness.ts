@@ -14,7 +14,12 @@ export interface BenchCase {
   /** Verifies the result of `run`; throws or returns false if it is wrong. */
   readonly check: () => boolean;
   /** Units of work in one operation, for the columns per second. */
-  readonly work?: { readonly amount: number; readonly unit: 'B' | 'entries' | 'requests' | 'commands' };
+  readonly work?: {
+    readonly amount: number;
+    readonly unit: 'B' | 'entries' | 'requests' | 'commands';
+    /** The batches that carry the entries, if one timed operation has more than one. */
+    readonly batches?: number;
+  };
 }
 
 /** A case whose operation is asynchronous: timed one by one by our own clock, as benchmark.js adds an event loop turn. */
@@ -28,6 +33,8 @@ export interface AsyncBenchCase {
 /** Cases that share fixtures; built only when one of them is wanted. */
 export interface BenchSuite {
   readonly name: string;
+  /** Says what happens to one batch of entries. Such a suite has a table of its own, in the units of the README. */
+  readonly batch?: string;
   readonly create: () => SuiteCases | Promise<SuiteCases>;
 }
 export interface SuiteCases {

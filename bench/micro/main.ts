@@ -6,7 +6,7 @@
 import { argument, checkUsage, hasFlag, numberArgument } from '../arguments.js';
 import { ratiosToBaseline, storeBaseline } from './baseline.js';
 import { runCase, sink, type BenchResult } from './harness.js';
-import { environment, TABLE_HEADER, tableRow, writeResults } from './report.js';
+import { environment, tableOf, writeResults } from './report.js';
 import { SUITES } from './suites/index.js';
 
 checkUsage('[--filter <substring>] [--seconds 1] [--json] [--baseline]');
@@ -20,19 +20,22 @@ const print = (line: string): void => {
 
 const where = environment();
 print(`node ${where.node}, ${where.cpu} x ${where.cpus}, ${where.platform}, commit ${where.commit}`);
-print(TABLE_HEADER);
+let header = '';
 const results: BenchResult[] = [];
 // Opening a suite may start workers: a filter that names suites opens only those.
 const named = SUITES.filter(({ name }) => name.includes(filter) || filter.startsWith(`${name}/`));
 for (const suite of named.length > 0 ? named : SUITES) {
+  const table = tableOf(suite);
   const { cases, close } = await suite.create();
   try {
     for (const one of cases) {
       const name = `${suite.name}/${one.name}`;
       if (!name.includes(filter)) continue;
+      if (header !== table.header) print(`\n${table.header}`);
+      ({ header } = table);
       const result = await runCase({ ...one, name }, seconds);
       results.push(result);
-      print(tableRow(result));
+      print(table.row(result));
     }
   } finally {
     await close?.();

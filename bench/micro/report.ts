@@ -2,7 +2,8 @@ import { execFileSync } from 'node:child_process';
 import { mkdirSync, writeFileSync } from 'node:fs';
 import { cpus } from 'node:os';
 import { join } from 'node:path';
-import type { BenchResult } from './harness.js';
+import { assertDefined } from '../../src/base/assert.js';
+import type { BenchResult, BenchSuite } from './harness.js';
 
 export interface Environment {
   readonly node: string;
@@ -56,13 +57,32 @@ function duration(seconds: number): string {
   return `${(seconds * 1e3).toPrecision(3)} ms`;
 }
 
-export const TABLE_HEADER = row('case', 'op/s', '±', 'per op', 'work');
+export interface Table {
+  readonly header: string;
+  readonly row: (result: BenchResult) => string;
+}
 
-export function tableRow(result: BenchResult): string {
-  const { work } = result;
-  const rate =
-    work === undefined ? '' : `${metric(result.hz * work.amount, work.unit === 'B' ? 'B' : ` ${work.unit}`)}/s`;
-  return row(result.name, metric(result.hz), `${result.rme.toFixed(1)} %`, duration(result.mean), rate);
+const OPERATIONS: Table = {
+  header: row('case', 'op/s', '±', 'per op', 'work'),
+  row: ({ hz, mean, name, rme, work }) => {
+    const rate = work === undefined ? '' : `${metric(hz * work.amount, work.unit === 'B' ? 'B' : ` ${work.unit}`)}/s`;
+    return row(name, metric(hz), `${rme.toFixed(1)} %`, duration(mean), rate);
+  },
+};
+
+/** The table in which a suite's results are printed. */
+export function tableOf({ batch }: BenchSuite): Table {
+  if (batch === undefined) return OPERATIONS;
+  const cells = (name: string, rate: string, rme: string, time: string): string =>
+    `${name.padEnd(68)} ${rate.padStart(18)} ${rme.padStart(8)} ${time.padStart(13)}`;
+  return {
+    header: `${batch}\n${cells('case', 'entries per second', '±', 'µs per batch')}`,
+    row: ({ hz, mean, name, rme, work }) => {
+      const { amount, batches = 1 } = assertDefined(work, 'a batch has entries');
+      const rate = Math.round(hz * amount).toLocaleString('en');
+      return cells(name, rate, `${rme.toFixed(1)} %`, ((1e6 * mean) / batches).toFixed(1));
+    },
+  };
 }
 
 function row(...[name = '', hz = '', rme = '', mean = '', work = '']: string[]): string {

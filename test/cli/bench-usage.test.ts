@@ -55,6 +55,20 @@ t.test('a program refuses a command line that its usage does not describe', asyn
   }
 });
 
+t.test('a replication benchmark says what a batch is, and prints the units of the README', async (t) => {
+  const { stdout } = run(
+    'micro/main',
+    '--filter',
+    'replication/frames/JSON, encode and decode 16',
+    '--seconds',
+    '0.01',
+  );
+  t.matchStrict(stdout, /^A batch is encoded .*\ncase +entries per second +± +µs per batch\n/m);
+  const [, rate = '', micros] = /256 B +([\d,]+) +[\d.]+ % +([\d.]+)$/m.exec(stdout) ?? [];
+  const entriesPerBatch = (Number(rate.replaceAll(',', '')) * Number(micros)) / 1e6;
+  t.equal(Math.round(entriesPerBatch), 16);
+});
+
 t.test('a program runs with the options of its usage', async (t) => {
   const { status, stdout } = run('micro/main', '--filter', 'key-hash', '--seconds', '0.01');
   t.equal(status, 0);

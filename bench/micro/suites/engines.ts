@@ -166,5 +166,8 @@ export function engineCase(engine: (typeof ENGINES)[number], entries: number, by
 
 export const enginesSuite: BenchSuite = {
   name: 'replication/engines',
+  batch:
+    'One member writes a batch, until all three have applied it: one thread and protobuf frames, without sockets or disks.\n' +
+    "The README's table has the batches of 16 x 256 B.",
   create: () => ({ cases: ENGINES.flatMap((engine) => [1, 16].map((entries) => engineCase(engine, entries, 256))) }),
 };

@@ -69,6 +69,7 @@ export function formatCase(
 }
 
 export const formatsSuite: BenchSuite = {
-  name: 'formats',
+  name: 'replication/frames',
+  batch: 'A batch is encoded as one append message, and decoded again. JSON carries the entries as base64.',
   create: () => ({ cases: [1, 16].flatMap((entries) => FORMATS.map((format) => formatCase(format, entries, 256))) }),
 };

@@ -24,7 +24,6 @@ export const SUITES: readonly BenchSuite[] = [
   keyTableSuite,
   bytesSuite,
   wireSuite,
-  formatsSuite,
   kvSuite,
   callsSuite,
   listsSuite,
@@ -34,5 +33,6 @@ export const SUITES: readonly BenchSuite[] = [
   ...logSuites,
   runsSuite,
   enginesSuite,
+  formatsSuite,
   ...replicationSuites,
 ];

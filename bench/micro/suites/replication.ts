@@ -12,6 +12,9 @@ const RUN_BATCHES = 2048;
 function suite(name: string, fsync: boolean): BenchSuite {
   return {
     name,
+    batch:
+      `A leader sends a batch to two followers over TCP, until all three have logged it, ${fsync ? 'with' : 'without'} fsync.\n` +
+      'Batches are pipelined, so the time per batch is the inverse of the rate, and no latency.',
     create: async () => {
       const leader = await ReplicationLeader.start(fsync);
       const cases = PAYLOAD_BYTES.flatMap((size) => BATCH_ENTRIES.map((entries) => caseOf(leader, size, entries)));
@@ -30,13 +33,13 @@ function caseOf(leader: ReplicationLeader, size: number, entries: number): Async
     return before;
   };
   return {
-    name: `to 2 followers over TCP, ${sizeLabel(size)} x ${entries}`,
+    name: `${entries} x ${sizeLabel(size)} to 2 followers over TCP`,
     runAsync: run,
     check: async () => {
       const first = await run();
       return (await run()) - first === shipment.batches * entries;
     },
-    work: { amount: shipment.batches * entries, unit: 'entries' },
+    work: { amount: shipment.batches * entries, unit: 'entries', batches: shipment.batches },
   };
 }
 
