@@ -123,33 +123,49 @@ const OUTSIDE = ['@node-rs/crc32', 'ioredis', 'lmdb', 'pg', 'snappy'];
 /** Of which prepare.ts makes a file. */
 const LUA = 'node_modules/wasmoon-lua5.1/package.json';
 
+/** What most runs of a command on keys do without. Together these take half as long as the start of Node.js. */
+const ON_DEMAND = [
+  'ajv',
+  ...['child_process', 'crypto', 'https', 'os', 'readline', 'stream/consumers', 'tls'].map((name) => `node:${name}`),
+];
+/** Makes the `require` of a bundle load those modules at the first use of an export. */
+const REQUIRE_ON_DEMAND = `require = ((load) => (name) => ${JSON.stringify(ON_DEMAND)}.includes(name)
+  ? new Proxy({}, { get: (_, member) => load(name)[member] }) : load(name))(require);`;
+
 /**
- * One file in place of a thousand, packages included: each replica loads it in a thread of its own (src/host/bundle.ts). The modules
- * stay beside it, for programs that import them.
+ * Writes one file in place of a module and all its imports, packages included, for src/host/bundle.ts to load. The modules
+ * stay beside it, for programs that import them. Returns the file's path.
  */
-async function bundleReplicaThread(folder) {
-  const host = join(root, folder, 'src/host');
-  const file = join(host, 'replica-thread.cjs');
-  const flags = [
-    '--bundle',
-    '--platform=node',
-    '--format=cjs',
-    '--target=node20',
-    '--sourcemap',
-    '--log-level=warning',
-    ...OUTSIDE.map((name) => `--external:${name}`),
-    '--define:import.meta.url=__url',
-    // The banner comes first in the file, and the directive counts only there.
-    '--banner:js="use strict"; const __url = require("node:url").pathToFileURL(__filename).href;',
-    `--metafile=${file}.json`,
-    `--outfile=${file}`,
-  ];
-  run('esbuild', ['src/host/replica-thread.js', ...flags], join(root, folder));
-  writeLicenses(file, [...Object.keys(JSON.parse(readFileSync(`${file}.json`, 'utf8')).inputs), LUA]);
+function bundle(folder, module, { banner, flags, alsoLicensed = [] }) {
+  const file = join(root, folder, `${module}.cjs`);
+  const common = ['--bundle', '--platform=node', '--format=cjs', '--target=node20', '--sourcemap'];
+  // The banner comes first in the file, and the directive counts only there.
+  common.push('--log-level=warning', `--banner:js="use strict"; ${banner}`);
+  const output = [`--metafile=${file}.json`, `--outfile=${file}`];
+  run('esbuild', [`${module}.js`, ...common, ...flags, ...output], join(root, folder));
+  writeLicenses(file, [...Object.keys(JSON.parse(readFileSync(`${file}.json`, 'utf8')).inputs), ...alsoLicensed]);
   rmSync(`${file}.json`);
   writeFileSync(file, inAscii(readFileSync(file, 'utf8')));
-  const { prepare } = await import(pathToFileURL(join(host, 'prepare.js')));
-  prepare(file);
+  return file;
+}
+
+/** Bundles what has to start fast: the thread of a replica, and the commands on keys. */
+async function bundlePrograms(folder) {
+  const { precompileValidator, prepare } = await import(pathToFileURL(join(root, folder, 'src/host/prepare.js')));
+  precompileValidator();
+  const replica = bundle(folder, 'src/host/replica-thread', {
+    banner: 'const __url = require("node:url").pathToFileURL(__filename).href;',
+    flags: [...OUTSIDE.map((name) => `--external:${name}`), '--define:import.meta.url=__url'],
+    alsoLicensed: [LUA],
+  });
+  const keyCommands = bundle(folder, 'src/cli/key-commands', {
+    banner: REQUIRE_ON_DEMAND,
+    flags: ['--external:ajv', '--minify-whitespace'],
+  });
+  // The executable is CommonJS, and needs the loader of bundles in that form.
+  const loader = ['src/host/bundle.js', '--format=cjs', '--log-level=warning', '--outfile=src/host/bundle.cjs'];
+  run('esbuild', loader, join(root, folder));
+  await prepare(replica, keyCommands);
 }
 
 /**
@@ -220,7 +236,7 @@ async function build() {
     cpSync(generatedDir, join(root, folder, 'src/wire/generated'), { recursive: true });
     run('tsc', ['-p', '.', '--outDir', folder]);
     compileCommonJsClient(folder);
-    await bundleReplicaThread(folder);
+    await bundlePrograms(folder);
     bundlePages(folder);
     chmodSync(join(root, folder, 'src/cli/kvorum.cjs'), 0o755);
     writeFileSync(join(root, folder, STAMP), built);

@@ -14,8 +14,8 @@ export interface OwnCluster {
 }
 
 /**
- * Reads connection defaults from the local topology. Null if there is none with TLS; commands then use 127.0.0.1.
- * Rejects if the file is invalid, even without `tls`, which may be the misspelt word.
+ * Reads connection defaults from the local topology. Null if there is none, or no replica of it has an HTTP address.
+ * Rejects if the file is invalid: with a misspelt `tls`, a command would send its password in plaintext.
  */
 export async function ownCluster(): Promise<OwnCluster | null> {
   if (!existsSync(OWN_TOPOLOGY)) return null;
@@ -43,11 +43,16 @@ export async function ownReplica(id: string): Promise<ReplicaConfig | undefined>
 
 async function settingsOf({ local, replicas, tls }: Topology): Promise<OwnCluster | null> {
   const http = tls?.http ?? null;
-  if (http === null) return null;
-  const { httpUrl } = await import('../config/address.js');
+  const { httpUrl, isWildcard } = await import('../config/address.js');
   const near = replicas.toSorted((one, other) => Number(local.includes(other.id)) - Number(local.includes(one.id)));
-  const nodes = near.flatMap(({ http: address }) => (address === null ? [] : [httpUrl(address.advertise, tls)]));
+  const nodes = near.flatMap(({ http: address, id }) => {
+    if (address === null) return [];
+    // A certificate names the advertised host. Without one, loopback also works in a container whose port is mapped.
+    const isLoopback = http === null && local.includes(id) && isWildcard(address.listen.host);
+    return [httpUrl(isLoopback ? { host: '127.0.0.1', port: address.listen.port } : address.advertise, tls)];
+  });
   if (nodes.length === 0) return null;
+  if (http === null) return { node: nodes.join(',') };
   const { cert, key } = tls?.peer ?? http;
   return {
     node: nodes.join(','),

@@ -14,20 +14,18 @@ export interface Session {
  * so concurrent writes need one each; later writes reuse them.
  */
 export class WriterId {
-  #clientId = '';
+  /** Drawn at the first write, so that a command line that only reads does not load node:crypto. */
+  #clientId: string | null = null;
   #seq = 0;
-
-  constructor() {
-    this.renew();
-  }
 
   /** Starts a new client id, for example after `session_evicted`. */
   renew(): void {
-    this.#clientId = randomBytes(12).toString('base64url');
+    this.#clientId = null;
     this.#seq = 0;
   }
 
   next(): Session {
+    this.#clientId ??= randomBytes(12).toString('base64url');
     return { clientId: this.#clientId, seq: ++this.#seq };
   }
 }

@@ -1,24 +1,16 @@
-import { Ajv, type ErrorObject, type ValidateFunction } from 'ajv';
-import { parseAddress } from './address.js';
+import type { Ajv, ErrorObject, ValidateFunction } from 'ajv';
+import { createAjv } from './ajv.js';
 import type { Reporter } from './diagnostics.js';
+import { validateFile } from './file-validator.js';
 import { describeAllowed, optionSchema, type OptionSpec } from './option.js';
 import { findOption, KEYSPACE_NAME, KEYSPACES_MAX, OPTIONS, REPLICAS_MAX } from './options.js';
-import { topologySchema } from './schema.js';
 import { beforeSecret, isSecretSection } from './secret-text.js';
 import type { Source, SourcePath } from './source.js';
 import { valueHint } from './hints.js';
 import { suggest } from './suggest.js';
 import { ENGINES_AVAILABLE } from './topology.js';
 
-function createAjv(): Ajv {
-  // Validating the schema would double the compile time, so only tests do it.
-  const ajv = new Ajv({ allErrors: true, allowUnionTypes: true, strict: true, validateSchema: false });
-  ajv.addFormat('kvorum-address', { type: 'string', validate: (text) => typeof parseAddress(text) !== 'string' });
-  return ajv;
-}
-
-const ajv = createAjv();
-let validateFile: ValidateFunction | undefined;
+let ajv: Ajv | undefined;
 const validateOption = new Map<OptionSpec, ValidateFunction>();
 
 /**
@@ -34,7 +26,6 @@ export function checkFile(source: Source, reporter: Reporter): ReadonlySet<strin
     bad.add('');
     return bad;
   }
-  validateFile ??= ajv.compile(topologySchema());
   if (validateFile(source.value)) return bad;
   const seen = new Set<string>();
   for (const error of validateFile.errors ?? []) {
@@ -52,7 +43,7 @@ export function checkFile(source: Source, reporter: Reporter): ReadonlySet<strin
 export function checkValue(spec: OptionSpec, name: string, value: unknown): string | null {
   let validate = validateOption.get(spec);
   if (validate === undefined) {
-    validate = ajv.compile(optionSchema(spec));
+    validate = (ajv ??= createAjv()).compile(optionSchema(spec));
     validateOption.set(spec, validate);
   }
   return validate(value) ? rangeProblem(spec, name, value) : valueMessage(spec, name, value);

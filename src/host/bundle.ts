@@ -1,8 +1,8 @@
-import { createHash } from 'node:crypto';
 import { readFileSync, statSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname } from 'node:path';
 import { constants, Script } from 'node:vm';
+import { crc32 } from 'node:zlib';
 
 /**
  * A bundle: a CommonJS file that the build makes of a module and all its imports, with V8's code cache beside it. The
@@ -13,7 +13,6 @@ interface Compiled {
   readonly run: () => object;
 }
 
-const SEAL_BYTES = 32;
 const WRAPPER = ['(function (exports, require, module, __filename, __dirname) {', '\n})'] as const;
 
 function compile(path: string, cachedData?: Buffer): Compiled {
@@ -36,21 +35,22 @@ function cachePath(path: string): string {
 }
 
 /**
- * The seal at the start of a cache file, which binds the cache to the Node.js binary that wrote it. V8 checks only its
+ * The seal in the first line of a cache file, which binds the cache to the Node.js binary that wrote it. V8 checks only its
  * own version, which many releases of Node.js share, and crashes on the cache of another binary or on a damaged one.
+ * A cryptographic hash would load node:crypto, which costs a command line about half of what the cache saves.
  */
 function sealOf(cache: Buffer): Buffer {
   const { arch, config, execPath, platform, versions } = process;
-  const binary = JSON.stringify([versions, platform, arch, config, statSync(execPath).size]);
-  return createHash('sha256').update(binary).update(cache).digest();
+  return Buffer.from(`${JSON.stringify([versions, platform, arch, config, statSync(execPath).size, crc32(cache)])}\n`);
 }
 
 /** Returns the code cache of a bundle, if it has one that this Node.js binary can use. */
 export function readCache(path: string): Buffer | undefined {
   try {
     const file = readFileSync(cachePath(path));
-    const cache = file.subarray(SEAL_BYTES);
-    return sealOf(cache).equals(file.subarray(0, SEAL_BYTES)) ? cache : undefined;
+    const sealBytes = file.indexOf('\n') + 1;
+    const cache = file.subarray(sealBytes);
+    return sealOf(cache).equals(file.subarray(0, sealBytes)) ? cache : undefined;
   } catch {
     return undefined; // The code cache is optional: it only speeds up the start.
   }
@@ -63,10 +63,13 @@ export function runBundle(path: string, onCompiled?: () => void): object {
   return run();
 }
 
-/** Writes the code cache of a bundle, after running it so that the cache includes the functions called on load. */
-export function writeCache(path: string): void {
+/**
+ * Writes the code cache of a bundle. V8 caches only the functions that have run: those called on load, and those that the
+ * bundle's export `warmUp` calls, if it has one.
+ */
+export async function writeCache(path: string): Promise<void> {
   const { run, script } = compile(path);
-  run();
+  await (run() as { readonly warmUp?: () => Promise<void> }).warmUp?.();
   const cache = script.createCachedData();
   writeFileSync(cachePath(path), Buffer.concat([sealOf(cache), cache]));
 }

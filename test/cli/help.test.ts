@@ -32,6 +32,15 @@ t.test('help lists every command and the exit codes, on stdout', async (t) => {
   }
 });
 
+t.test('help begins with the everyday commands, and ends with those of the laboratory', async (t) => {
+  const { stdout } = await run(['--help']);
+  const list = stdout.slice(stdout.indexOf('\nEveryday:'), stdout.indexOf('\nResults go to stdout'));
+  const names = [...list.matchAll(/^ {2}([a-z]+) /gm)].map(([, name]) => name);
+  t.strictSame(names.slice(0, 3), ['start', 'status', 'doctor']);
+  t.strictSame(names.slice(-5), ['lab', 'bench', 'report', 'check', 'sim']);
+  t.matchStrict(stdout, /display help for command\n\nEveryday:\n/, 'only the options come before');
+});
+
 t.test('every command has examples and names the global options', async (t) => {
   for (const command of [
     'start',

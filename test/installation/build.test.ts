@@ -10,10 +10,10 @@ const TSC = `#!/bin/sh
 [ -e broken ] && { echo 'a.ts: wrong'; exit 2; }
 [ "$1" = -p ] || { while [ "$1" != --outDir ]; do shift; done; exec mkdir -p "$2"; }
 echo built >> compiled
-mkdir -p "$4/src/cli" "$4/src/host" && echo "export const prepare = () => {};" > "$4/src/host/prepare.js" && cp src/a.ts "$4/src/a.js" && cp src/a.ts "$4/src/cli/kvorum.cjs"
+mkdir -p "$4/src/cli" "$4/src/host" && echo "export const prepare = () => {}, precompileValidator = prepare;" > "$4/src/host/prepare.js" && cp src/a.ts "$4/src/a.js" && cp src/a.ts "$4/src/cli/kvorum.cjs"
 `;
 const ESBUILD = `#!/bin/sh
-[ "$1" = src/host/replica-thread.js ] || exit 1
+case "$1" in src/host/replica-thread.js | src/host/bundle.js | src/cli/key-commands.js) ;; *) exit 1;; esac
 for option; do case "$option" in --metafile=*) echo '{"inputs":{}}' > "\${option#*=}";; --outfile=*) : > "\${option#*=}";; esac; done
 `;
 /** As much of protobufjs as describes no message. */

@@ -124,6 +124,7 @@ t.test('the package holds what a server needs, and nothing else', async (t) => {
   );
   const needed = ['dist/src/index.js', 'dist/src/index.d.ts', 'dist/src/cli/kvorum.cjs', 'dist/src/host/worker.js'];
   needed.push('dist/src/host/replica-thread.cjs', 'dist/src/host/replica-thread.cjs.compiled');
+  needed.push('dist/src/host/bundle.cjs', 'dist/src/cli/key-commands.cjs', 'dist/src/cli/key-commands.cjs.compiled');
   needed.push(
     ...['index.html', 'main.js', 'main.css', 'main.js.licenses.txt'].map((name) => `dist/src/ui/static/${name}`),
   );

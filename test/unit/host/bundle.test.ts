@@ -43,7 +43,7 @@ t.test('loading the bundle runs none of the packages that few requests need', as
 
 t.test('a code cache is used only whole, and only by the Node.js binary that wrote it', async (t) => {
   const path = join(testDirectory(t, { 'bundle.cjs': 'exports.answer = 42;' }), 'bundle.cjs');
-  writeCache(path);
+  await writeCache(path);
   t.ok(readCache(path));
 
   const { versions } = process;
