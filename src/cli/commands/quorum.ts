@@ -1,4 +1,5 @@
 import type { Command } from 'commander';
+import { KvorumError, toKvorumError } from '../../base/errors/error.js';
 import { printJson } from '../output/json.js';
 import { printTable } from '../output/table.js';
 import { clientCommand, clientOf, wantsJson, wholeNumber } from './client-command.js';
@@ -45,7 +46,14 @@ async function show(command: Command, keyspace: string | undefined): Promise<voi
 }
 
 async function change(command: Command, followers: number, keyspace: string | undefined): Promise<void> {
-  const changed = await clientOf(command).setWriteQuorum(followers, keyspace);
+  const changed = await clientOf(command)
+    .setWriteQuorum(followers, keyspace)
+    .catch((cause: unknown) => {
+      const { code, extra = {}, message } = toKvorumError(cause);
+      if (code !== 'outcome_unknown') throw cause;
+      const detail = `${message}. The write quorum may be ${followers} now, or become so later: kvorum quorum shows it`;
+      throw new KvorumError(code, detail, { cause, extra });
+    });
   if (wantsJson(command)) printJson(changed);
   else {
     const { databases, effective_offset: offset, keyspace: name, new: now, old, partitions } = changed;

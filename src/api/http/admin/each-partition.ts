@@ -24,7 +24,7 @@ export function leaderCounts(keyspace: Keyspace): Record<string, number> {
 
 /**
  * Runs an administrative task on each group. A failure does not stop the other groups: the error has the code of the
- * first failure and lists the failed partitions, so that the request can be repeated.
+ * first failure, or of one whose outcome is unknown, and lists the failed partitions, so that the request can be repeated.
  */
 export async function inEachGroup<T>(
   groups: readonly Keyspace[],
@@ -43,7 +43,7 @@ export async function inEachGroup<T>(
     }
   };
   await Promise.all(Array.from({ length: Math.min(CONCURRENCY, groups.length) }, work));
-  const [first] = failures;
+  const first = failures.find(({ error }) => isUnknown(error)) ?? failures[0];
   if (first === undefined) return results;
   if (groups.length === 1) throw first.error;
   const others = results.length === 0 ? '' : '; the others are done';
@@ -55,15 +55,20 @@ export async function inEachGroup<T>(
   });
 }
 
-/** The first error of a task in several keyspaces, with `intro` and the names of all that failed; null if none did. */
+function isUnknown({ spec }: KvorumError): boolean {
+  return spec.retry === 'outcome-unknown';
+}
+
+/** The first error of a task in several keyspaces, or one whose outcome is unknown, with `intro` and the names of all that failed; null if none did. */
 export function failureIn(
   keyspaces: readonly Keyspace[],
   outcomes: readonly PromiseSettledResult<unknown>[],
   intro: string,
 ): KvorumError | null {
-  const first = outcomes.find((outcome) => outcome.status === 'rejected');
+  const errors = outcomes.flatMap((outcome) => (outcome.status === 'rejected' ? toKvorumError(outcome.reason) : []));
+  const first = errors.find(isUnknown) ?? errors[0];
   if (first === undefined) return null;
-  const { code, message } = toKvorumError(first.reason);
+  const { code, message } = first;
   const names = keyspaces.filter((_, at) => outcomes[at]?.status === 'rejected').map(({ name }) => name);
   return new KvorumError(code, `${intro} ${names.join(', ')}: ${message}`);
 }
@@ -86,7 +91,9 @@ export function askReplica(router: Router, id: string, { body, path, timeoutMs }
   const request = { method: 'POST', url: path, headers, body: Buffer.from(JSON.stringify(body)), client: null };
   return new Promise((resolve, reject) => {
     sendToReplica(router, id as ReplicaId, request, timeoutMs, (outcome) => {
-      if ('failed' in outcome)
+      if ('failed' in outcome && outcome.sent)
+        reject(new KvorumError('outcome_unknown', `${base} did not answer: ${outcome.failed}`));
+      else if ('failed' in outcome)
         reject(new KvorumError('cannot_connect', `${base} cannot be reached: ${outcome.failed}`));
       else if (outcome.status === 200) resolve(documentIn(outcome.body));
       else reject(refusalIn(outcome, id));
@@ -97,6 +104,7 @@ export function askReplica(router: Router, id: string, { body, path, timeoutMs }
 /**
  * Runs a request at the leader of a partition, by calling `here` if this replica leads. The leader of a remote
  * partition may be unknown, so its members are tried at most once each, following the hints in their refusals.
+ * The request must be idempotent. After an attempt that may have taken effect, a refusal no longer proves anything.
  */
 export async function atLeader(
   router: Router,
@@ -109,6 +117,7 @@ export async function atLeader(
   const { voters } = membershipsOf(group).latest.membership;
   const unasked = new Set<string>(voters.filter((id) => id !== router.self));
   let refusal = new KvorumError('no_leader', `No leader of ${group.name} is known here`);
+  let unknown: KvorumError | null = null;
   let named: unknown = leader?.id;
   for (let [id] = unasked; id !== undefined; [id] = unasked) {
     const asked = typeof named === 'string' && unasked.has(named) ? named : id;
@@ -117,12 +126,13 @@ export async function atLeader(
       return await askReplica(router, asked, { ...request, body: { ...request.body, keyspace: group.name } });
     } catch (error) {
       const failure = toKvorumError(error);
-      if (!ELSEWHERE.has(failure.code)) throw failure;
+      if (isUnknown(failure)) unknown = failure;
+      else if (!ELSEWHERE.has(failure.code)) throw unknown ?? failure;
       named = failure.extra?.['leader'];
       if (failure.code === 'cannot_connect') refusal = new KvorumError('no_leader', failure.message);
     }
   }
-  throw refusal;
+  throw unknown ?? refusal;
 }
 
 /** Errors after which another member is tried, since it may be the leader. */

@@ -17,6 +17,7 @@ import {
   leaderMembers,
   notLeader,
   quorumMembers,
+  semisyncView,
   shortageOf,
   WITH_QUORUM,
   WITH_QUORUM_QUERY,
@@ -70,18 +71,28 @@ function forbid(exchange: Exchange, keyspace: Keyspace): void {
   exchange.fail(error, [], error.code === 'not_leader' ? FORBIDDEN : error.spec.http);
 }
 
-/** Adds the forced promotion as a remedy to a refused quorum change, which would need the old quorum to commit. */
-function withRemedy(router: Router, keyspace: Keyspace, failure: unknown): KvorumError {
+/**
+ * Adds the forced promotion as a remedy to a refused quorum change, which would need the old quorum to commit. If an
+ * earlier request has set `writeQuorum`, the error says so, since its refused repetition would suggest the opposite.
+ */
+function withRemedy(router: Router, keyspace: Keyspace, writeQuorum: number, failure: unknown): KvorumError {
   const error = toKvorumError(failure);
-  const shortage = error.code === 'not_enough_replicas' ? shortageOf(router, keyspace) : null;
-  if (shortage === null) return error;
-  const detail = `${error.message}, and a change of the write quorum needs the old one. ${quorumRemedy(shortage, router.self, keyspace.name)}`;
-  return new KvorumError(error.code, detail, { cause: error, extra: error.extra ?? {} });
+  if (error.code !== 'not_enough_replicas') return error;
+  const isSet = groupsOf(keyspace).every((group) => semisyncView(group)?.engine.writeQuorum === writeQuorum);
+  const already = isSet ? `The write quorum is ${writeQuorum} already at ${router.self}. ` : '';
+  const shortage = shortageOf(router, keyspace);
+  const remedy =
+    shortage === null
+      ? ''
+      : `, and a change of the write quorum needs the old one. ${quorumRemedy(shortage, router.self, keyspace.name)}`;
+  return new KvorumError(error.code, already + error.message + remedy, { cause: error, extra: error.extra ?? {} });
 }
 
-function failHere(exchange: Exchange, keyspace: Keyspace, failure: unknown): void {
+function failHere(exchange: Exchange, keyspace: Keyspace, writeQuorum: number, failure: unknown): void {
   // The remedy is left to the forwarding replica, which names the whole keyspace.
-  const error = wasForwarded(exchange) ? toKvorumError(failure) : withRemedy(exchange.router, keyspace, failure);
+  const error = wasForwarded(exchange)
+    ? toKvorumError(failure)
+    : withRemedy(exchange.router, keyspace, writeQuorum, failure);
   if (error.code === 'not_leader') forbid(exchange, keyspace);
   else exchange.fail(error);
 }
@@ -144,7 +155,7 @@ function setQuorumOfPartitions(exchange: Exchange, keyspace: Keyspace, given: un
         keyspace: keyspace.name,
         partitions: all.length,
       }),
-    (failure: unknown) => exchange.fail(withRemedy(router, keyspace, failure)),
+    (failure: unknown) => exchange.fail(withRemedy(router, keyspace, writeQuorum, failure)),
   );
 }
 
@@ -158,10 +169,11 @@ function setQuorum(exchange: Exchange, keyspace: Keyspace, given: unknown): void
     forbid(exchange, keyspace);
     return;
   }
-  control.setWriteQuorum(writeQuorumOf(given, control.followers)).then(
+  const writeQuorum = writeQuorumOf(given, control.followers);
+  control.setWriteQuorum(writeQuorum).then(
     (change) =>
       answerChange(exchange, keyspace, change.writeQuorum, changeDocument(keyspace, control.followers, change)),
-    (failure: unknown) => exchange.run(() => failHere(exchange, keyspace, failure)),
+    (failure: unknown) => exchange.run(() => failHere(exchange, keyspace, writeQuorum, failure)),
   );
 }
 

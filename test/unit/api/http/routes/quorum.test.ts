@@ -1,6 +1,8 @@
 import t from 'tap';
+import { atLeader, inEachGroup } from '../../../../../src/api/http/admin/each-partition.js';
 import type { LogIndex, ReplicaId, Revision } from '../../../../../src/base/brand.js';
 import type { ErrorCode } from '../../../../../src/base/errors/catalogue.js';
+import { KvorumError } from '../../../../../src/base/errors/error.js';
 import type { LoggedCommand } from '../../../../../src/kv/batch-reader.js';
 import { EPOCH_1, EPOCH_2 } from '../../../../fixtures/fake-semisync.js';
 import { createHttpApp, type HttpApp } from '../../../../fixtures/http-app.js';
@@ -45,9 +47,31 @@ t.test('rule Q3: the write quorum is changed at the leader', async (t) => {
     semisync.failWith = refused;
     t.hasStrict((await set(leader, { write_quorum: 1 })).json, { code: refused });
   }
+  semisync.failWith = 'not_enough_replicas';
+  t.matchStrict((await set(leader, { write_quorum: 2 })).json, { detail: /^The write quorum is 2 already at n1\. / });
+  t.notMatch((await set(leader, { write_quorum: 1 })).json['detail'], /already/);
   semisync.failWith = 'not_leader';
   leader.router.feed.leaderId = null;
   t.hasStrict(await set(leader, { write_quorum: 1 }), { status: 503, json: { code: 'no_leader' } });
+});
+
+t.test('a refusal does not hide an attempt that may have taken effect', async (t) => {
+  const { follower } = await createFeedPair(t);
+  const { router } = follower;
+  const request = { path: '/admin/quorum', body: { write_quorum: 2 }, timeoutMs: 1000 };
+  for (const [sent, code] of [
+    [true, 'outcome_unknown'],
+    [false, 'no_leader'],
+  ] as const) {
+    router.peerApi.ask = (to, _request, _timeoutMs, done) => done({ failed: 'link down', sent: sent && to === 'n1' });
+    await t.rejects(
+      atLeader(router, router.feed, request, () => Promise.resolve({})),
+      { code: exactly(code) },
+    );
+  }
+  const codes: ErrorCode[] = ['not_enough_replicas', 'outcome_unknown'];
+  const refuse = (): Promise<never> => Promise.reject(new KvorumError(codes.shift() ?? 'busy'));
+  await t.rejects(inEachGroup([router.feed, router.feed], refuse), { code: exactly('outcome_unknown') });
 });
 
 t.test('a replica that came later knows nothing of it', async (t) => {
