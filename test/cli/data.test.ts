@@ -75,7 +75,7 @@ t.test('client commands', async (t) => {
   t.hasStrict(await kvorum('scan nothing'), { exit: 0, stdout: 'key  value  revision\n', stderr: '' });
   t.matchStrict(await kvorum('scan --limit 0'), { exit: 2 });
 
-  t.matchStrict(await kvorum('status'), {
+  t.matchStrict(await kvorum('status --details'), {
     exit: 0,
     stdout: /^replica n1 [^]*ready[^]*\nkeyspace +engine +role[^]*\ndefault +raft [^]*\nn2 +127\.0\.0\.1:\d+ +yes/,
   });

@@ -51,7 +51,7 @@ t.test('client commands on leaderless keyspaces', async (t) => {
   t.matchStrict(await kvorum(first, `put cart fruit --context ${String(both['context'])}`), { exit: 0 });
   t.notOk('siblings' in document(await kvorum(first, 'get cart -o json')));
 
-  const status = await kvorum(first, 'status');
+  const status = await kvorum(first, 'status --details');
   t.matchStrict(status, { exit: 0, stdout: /likes +lww +ready +\d+ +0 / });
   t.matchStrict(status.stdout, /default +n2 +yes/);
   t.notMatch(status.stdout, /term/, 'nothing of leaders');

@@ -81,7 +81,8 @@ t.test('members are added, promoted, listed and removed', async (t) => {
     /^n3 +voter .* \d+(?: \(\w+\))? +known +yes$/m,
     'asked of a follower',
   );
-  t.matchStrict((await kvorum('status')).stdout, /^default +voter +n1 n2 n3 +-$/m);
+  t.matchStrict((await kvorum('status')).stdout, /^default +raft .* voters n1 n2 n3$/m);
+  t.matchStrict((await kvorum('status --details')).stdout, /^default +voter +n1 n2 n3 +-$/m);
 
   // SIGTERM drains: leadership is handed over before the process goes.
   await kvorum('put x 1');

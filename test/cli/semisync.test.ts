@@ -35,7 +35,7 @@ t.test('write quorums and promotions from the command line', async (t) => {
     promises: 2,
     leader: 'n2',
   });
-  const status = await kvorum(second, 'status');
+  const status = await kvorum(second, 'status --details');
   t.matchStrict(status.stdout, /default +semisync +leader +\d+ +n2/);
   t.matchStrict(status.stdout, /default +leader +2 +2 +2 +2 +1 +(\d+|-)\n/);
   t.matchStrict(status.stdout, /default +n1 +online +\d+ +0 +\d+\n/);

@@ -61,7 +61,7 @@ t.test('the document of the store with Lamport clocks', async (t) => {
   t.equal(id, 'C');
   t.hasStrict(keyspaces[0], { state: 'ready', keys: 1, peers: [{ id: 'A', alive: true }, { id: 'B' }] });
   t.ok((keyspaces[0]?.clock ?? 0) >= 1, 'the clock of C is above that of the write at A');
-  const table = await client('C', 'status');
+  const table = await client('C', 'status --details');
   t.matchStrict(table.stdout, /^replica C /);
   t.matchStrict(table.stdout, /keyspace +engine +state +clock +keys/);
   t.matchStrict(table.stdout, /default +A +yes/, 'its peers');

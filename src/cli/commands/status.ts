@@ -5,12 +5,20 @@ import { checkRelease } from '../upgrade.js';
 import { absencesOf } from '../../observe/findings.js';
 import { printJson } from '../output/json.js';
 import { printTable } from '../output/table.js';
+import { visible } from '../output/visible.js';
 import { clientCommand, clientOf, wantsJson } from './client-command.js';
 import { learnMembers } from './learn-members.js';
 
 type Row = Readonly<Record<string, unknown>>;
 
 /** Table columns, as pairs of a heading and a field of GET /status. */
+const SUMMARY_COLUMNS = [
+  ['keyspace', 'keyspace'],
+  ['engine', 'engine'],
+  ['leader', 'leader'],
+  ['keys', 'keys'],
+  ['members', 'members'],
+] as const;
 const KEYSPACE_COLUMNS = [
   ['keyspace', 'keyspace'],
   ['engine', 'engine'],
@@ -105,16 +113,17 @@ const WARNING_COLUMNS = [
 export function statusCommand(): Command {
   return clientCommand(
     'status',
-    'Show a replica: roles, leader, clocks, keys, progress, peers; exit code 5 when not ready',
+    'Show a replica: keyspaces, leaders, peers, and the restorable time; exit code 5 when not ready',
   )
-    .addHelpText('after', '\nExamples:\n  $ kvorum status\n  $ kvorum status --node http://127.0.0.1:8102 -o json')
-    .action(async (_flags: unknown, command: Command) => {
+    .option('--details', 'add terms, log positions, quorums and lag, as for a replica that is not ready')
+    .addHelpText(
+      'after',
+      '\nExamples:\n  $ kvorum status\n  $ kvorum status --details\n  $ kvorum status --node http://127.0.0.1:8102 -o json',
+    )
+    .action(async ({ details = false }: { readonly details?: boolean }, command: Command) => {
       const status = checkRelease(await clientOf(command).status());
       if (wantsJson(command)) printJson(status);
-      else {
-        printStatus(status);
-        printAbsences(status);
-      }
+      else printStatus(status, details || !status.ready);
       await learnMembers(command);
       if (status.ready) return;
       process.stderr.write(`replica ${status.id} is not ready: ${reasonOf(status)}\n`);
@@ -122,23 +131,67 @@ export function statusCommand(): Command {
     });
 }
 
-function printStatus({
-  cluster,
-  draining,
-  feature_level: level,
-  id,
-  keyspaces: all,
-  links,
-  ready,
-  uptime_ms: uptimeMs,
-  version,
-  warnings,
-}: Status): void {
+function printStatus(status: Status, hasDetails: boolean): void {
+  const { archives, cluster, draining, feature_level: level, id, keyspaces, links, ready, version } = status;
   const state = draining ? 'draining' : ready ? 'ready' : 'not ready';
-  const uptime = `${Math.round(uptimeMs / 1000)} s`;
-  process.stdout.write(
-    `replica ${id} · cluster ${cluster} · ${state} · up ${uptime} · kvorum ${version}${levelText(level)}\n\n`,
+  const uptime = `${Math.round(status.uptime_ms / 1000)} s`;
+  process.stdout.write(`replica ${id} · cluster ${cluster} · ${state} · up ${uptime}\n`);
+  process.stdout.write(`kvorum ${version}${levelText(level)}\n`);
+  if (hasDetails) printKeyspaces(keyspaces);
+  else printSection(keyspaces.map(summaryRow), SUMMARY_COLUMNS);
+  printSection(links, hasDetails ? LINK_COLUMNS : LINK_COLUMNS.slice(0, 3));
+  const restorable =
+    archives.length === 0 ? ['no archive is known: see kvorum archive run'] : archives.flatMap(archiveLines);
+  process.stdout.write(`\n${restorable.map(visible).join('\n')}\n`);
+  printSection(status.warnings, WARNING_COLUMNS);
+  printSection(
+    absencesOf(status).map((row) => ({ ...row })),
+    ABSENCE_COLUMNS,
   );
+}
+
+/** The time is the last that this replica has learned of, so it is known without a majority too. */
+function archiveLines({
+  is_running: isRunning,
+  lag_ms: lagMs,
+  restorable_to_ms: toMs,
+  target,
+  trouble,
+}: Status['archives'][number]): string[] {
+  const state =
+    toMs === null
+      ? 'not restorable yet'
+      : `restorable up to ${new Date(toMs).toISOString()} (${Math.round(lagMs / 1000)} s ago)`;
+  return [
+    `archive ${target}`,
+    `  ${state}`,
+    ...(isRunning ? [] : ['  no archiver reports; kvorum archive show reads the time from the archive']),
+    ...(trouble === null ? [] : [`  last error: ${trouble}`]),
+  ];
+}
+
+function summaryRow(row: Row): Row {
+  const leader = isPartitioned(row) ? partitionedRow(row)['leaders'] : row['leader'];
+  return { ...row, leader, members: membersText(row) };
+}
+
+/** The members of a keyspace in a few words, with their health as far as this replica knows it. */
+function membersText(row: Row): string {
+  if (isPartitioned(row)) return `${cell(row['held'])} of ${cell(row['partitions'])} partitions here`;
+  if (isLeaderless(row)) {
+    const peers = peerRows(row);
+    return `${peers.filter(({ alive }) => alive === true).length} of ${peers.length} peers alive`;
+  }
+  if (hasQuorum(row)) {
+    const { available = null, follower_count: followers, write_quorum: quorum } = row;
+    const text = `write quorum ${cell(quorum)} of ${cell(followers)} followers`;
+    return available === null ? text : `${text}, ${cell(available)} available`;
+  }
+  const { learners, voters } = membershipRow(row);
+  return `voters ${cell(voters)}${learners === null ? '' : `, learners ${cell(learners)}`}`;
+}
+
+function printKeyspaces(all: readonly Row[]): void {
   const keyspaces = all.filter((keyspace) => !isPartitioned(keyspace));
   const leaderless = keyspaces.filter(isLeaderless);
   const led = keyspaces.filter((keyspace) => !isLeaderless(keyspace));
@@ -151,20 +204,6 @@ function printStatus({
   printSection(quorums.flatMap(followerRows), FOLLOWER_COLUMNS);
   printSection(leaderless.map(leaderlessRow), LEADERLESS_COLUMNS);
   printSection(leaderless.flatMap(peerRows), PEER_COLUMNS);
-  printRecords(links, LINK_COLUMNS);
-  if (warnings.length === 0) return;
-  process.stdout.write('\n');
-  printRecords(warnings, WARNING_COLUMNS);
-}
-
-function printAbsences(status: Status): void {
-  const rows = absencesOf(status);
-  if (rows.length === 0) return;
-  process.stdout.write('\n');
-  printRecords(
-    rows.map((row) => ({ ...row })),
-    ABSENCE_COLUMNS,
-  );
 }
 
 function levelText(level: Status['feature_level']): string {
@@ -173,11 +212,14 @@ function levelText(level: Status['feature_level']): string {
   return ` · feature level ${level.current}${waits}`;
 }
 
-/** Prints a table, unless it has no rows. */
+/** Prints a table after an empty line, unless it has no rows. */
 function printSection(records: readonly Row[], columns: readonly (readonly [string, string])[]): void {
   if (records.length === 0) return;
-  printRecords(records, columns);
   process.stdout.write('\n');
+  printTable(
+    columns.map(([heading]) => heading),
+    records.map((record) => columns.map(([, member]) => cell(record[member]))),
+  );
 }
 
 function isPartitioned({ partitions }: Row): boolean {
@@ -219,13 +261,6 @@ function membershipRow({ keyspace, member, membership }: Row): Row {
   const leaving = list(outgoing).filter((id) => !list(voters).includes(id));
   const voting = [...list(voters), ...leaving.map((id) => `(${id})`)];
   return { keyspace, member, voters: voting.join(' ') || null, learners: list(learners).join(' ') || null };
-}
-
-function printRecords(records: readonly Row[], columns: readonly (readonly [string, string])[]): void {
-  printTable(
-    columns.map(([heading]) => heading),
-    records.map((record) => columns.map(([, member]) => cell(record[member]))),
-  );
 }
 
 function cell(value: unknown): string {
