@@ -1,5 +1,6 @@
 /** How far the cluster's archives are behind, for GET /status, the warnings and the metrics. */
 import { visible } from '../base/visible.js';
+import type { ArchiveView } from '../observe/cluster-view.js';
 import type { Warning } from '../observe/warnings.js';
 import type { Router } from '../replica/router.js';
 import { unfinishedText } from '../transfer/revert/rewind-text.js';
@@ -9,15 +10,6 @@ import { archivesOf, type ArchiveRecord } from './archive-records.js';
 const BEHIND_MS = 120_000;
 /** An archiver reports every few seconds. */
 const SILENT_MS = 30_000;
-
-export interface ArchiveView {
-  readonly target: string;
-  readonly restorable_to_ms: number | null;
-  /** The age of the restorable time; without one, the age of the archive. */
-  readonly lag_ms: number;
-  readonly is_running: boolean;
-  readonly trouble: string | null;
-}
 
 /** The archive's address, with its server or its id if another archive has the same one. */
 function nameOf(record: ArchiveRecord, all: readonly ArchiveRecord[]): string {
@@ -62,7 +54,7 @@ function detailOf(
     );
   const advice = isRunning
     ? `Its archiver runs, ${trouble === null ? 'and reports no error: it is still taking snapshots, or cannot keep up' : 'and goes on once its error is mended'}`
-    : `No archiver writes it: start \`kvorum archive run ${word}\`, or if the archive is gone for good, run \`kvorum archive forget ${word}\``;
+    : `No archiver reports on it: start \`kvorum archive run ${word}\`. In a cluster with users, an archiver needs KVORUM_TOKEN of a user with the role backup, and one that is refused cannot report. If the archive is gone for good, run \`kvorum archive forget ${word}\``;
   // The error comes first, since it may name a safer remedy, such as a missing mount.
   const error = trouble === null ? '' : `The archiver's last error: ${trouble}. `;
   return visible(`${target} ${state}. ${error}${advice}`);

@@ -26,6 +26,7 @@ export interface ClusterView {
   readonly keyspaces: readonly KeyspaceView[];
   /** The request rates of the whole cluster; null until a replica has been sampled twice. */
   readonly traffic: TrafficView | null;
+  readonly archives: readonly ArchiveView[];
   readonly findings: readonly FindingView[];
   /** Recent events, newest first. */
   readonly events: readonly EventView[];
@@ -105,6 +106,17 @@ export interface TrafficView {
   /** The median latency, interpolated from histogram buckets; null without requests. */
   readonly p50_ms: number | null;
   readonly p99_ms: number | null;
+}
+
+export interface ArchiveView {
+  readonly target: string;
+  /** The latest restorable time that the archiver has reported. Without a majority, the archive may reach further. */
+  readonly restorable_to_ms: number | null;
+  /** The age of the restorable time; without one, the age of the archive. */
+  readonly lag_ms: number;
+  /** Whether an archiver has reported lately. */
+  readonly is_running: boolean;
+  readonly trouble: string | null;
 }
 
 export interface FindingView {

@@ -112,6 +112,7 @@ export function viewOf({ down = [], isolated, partitions, regions, replicasPerRe
     replicas,
     keyspaces,
     traffic: { reads_per_s: 90_000, writes_per_s: 30_000, failed_per_s: 0, p50_ms: 0.8, p99_ms: 4.2 },
+    archives: [],
     findings: down.map((replica) => ({ replica, finding: 'no_answer', detail: 'connection refused. Does it run?' })),
     events: [],
   };

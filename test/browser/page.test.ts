@@ -6,7 +6,7 @@ import { accessibilityProblems, launchBrowser, NARROW, openPage, overflows, WIDE
 import { IS_LONG } from '../fixtures/effort.js';
 import { exactly } from '../fixtures/patterns.js';
 import { talkTo } from '../fixtures/redis-connections.js';
-import { retryUntil } from '../fixtures/until.js';
+import { retryUntil, until } from '../fixtures/until.js';
 import { LARGE, startMockReplica, viewOf } from './mock-replica.js';
 import { startPageCluster, unrefused } from './page-cluster.js';
 
@@ -44,6 +44,19 @@ function valueField(page: Page): Locator {
 async function save(page: Page): Promise<void> {
   await click(page, 'Save');
   await sees(page, 'Saved');
+}
+
+function presentValue(page: Page): Promise<string> {
+  return page.getByLabel('Present value').inputValue();
+}
+
+/** Waits until the editor shows a value. */
+async function showsValue(page: Page, value: string): Promise<void> {
+  await until(`the value ${value}`, async () => (await valueField(page).inputValue()) === value);
+}
+
+async function command(...words: readonly (string | number)[]): Promise<void> {
+  await ask('POST', '/commands', { command: words });
 }
 
 async function stored(path: string): Promise<Readonly<Record<string, unknown>>> {
@@ -141,7 +154,8 @@ t.test('keys are listed by prefix and in pages, edited with a revision check, an
   await valueField(page).fill('mine');
   await ask('PUT', '/kv/note%2F1', { value: 'theirs', ttl_ms: 7_200_000 });
   await click(page, 'Save');
-  await sees(page, 'Now: theirs');
+  await sees(page, 'Nothing was written');
+  t.equal(await presentValue(page), 'theirs');
   t.hasStrict(await stored('/kv/note%2F1'), { value: 'theirs' }, 'a conflict writes nothing');
   await audit(t, page, 'the editor with a conflict');
   await click(page, 'Keep my edits');
@@ -164,7 +178,7 @@ t.test('keys are listed by prefix and in pages, edited with a revision check, an
   await click(page, 'Delete');
   await click(page, 'Delete for good');
   await click(page, 'Discard my edits');
-  await page.waitForFunction('document.querySelector("textarea").value === "newest"');
+  await showsValue(page, 'newest');
   await click(page, 'Delete');
   await click(page, 'Delete for good');
   await sees(page, 'Deleted note/1');
@@ -178,6 +192,123 @@ t.test('keys are listed by prefix and in pages, edited with a revision check, an
   await ask('PUT', '/kv/note%2F2', { value: 'brief', ttl_ms: 1 });
   await sees(card(page, 'Changes'), 'expire note/2');
 });
+
+t.test('no edit or expiry is lost, and no newer value is deleted, unawares', async (t) => {
+  await command('SET', 'draft:a', 'first', 'EX', 7200);
+  await command('SET', 'draft:b', 'other');
+  const deadline = (await stored('/kv/draft:a'))['expires_at_ms'];
+  const page = await open(t, 'keys?prefix=draft:&key=draft:a');
+  const leaves = (): Promise<boolean> =>
+    page.evaluate('dispatchEvent(new Event("beforeunload", { cancelable: true }))');
+  await valueField(page).fill('mine');
+  for (const leave of [
+    () => page.getByLabel('Prefix', { exact: true }).fill('draft'),
+    () => click(page, 'draft:b', 'link'),
+    () => click(page, 'Overview', 'link').then(() => click(page, 'Keys', 'link')),
+  ]) {
+    await leave();
+    await sees(page, 'Your edits of “draft:a” in default are not saved');
+    await click(page, 'Continue editing', 'link');
+    await showsValue(page, 'mine');
+  }
+  t.notOk(await leaves(), 'the browser asks before it closes the tab');
+  await save(page);
+  t.ok(await leaves());
+  t.hasStrict(await stored('/kv/draft:a'), { value: 'mine', expires_at_ms: deadline }, 'the same deadline');
+
+  const long = JSON.stringify({ items: Array.from({ length: 100 }, (_, at) => at) });
+  await valueField(page).fill('late');
+  await command('SET', 'draft:a', long, 'KEEPTTL');
+  await sees(page, 'The key was changed meanwhile');
+  t.equal(await presentValue(page), long, 'the whole value can be compared');
+  await click(page, 'Keep my edits');
+  await command('PEXPIRE', 'draft:a', 1);
+  await sees(page, 'The key has expired');
+  await click(page, 'Keep my edits');
+  await click(page, 'Save');
+  await sees(page, 'The key had a time to live');
+  t.hasStrict(await stored('/kv/draft:a'), { code: 'key_not_found' });
+  await page.getByLabel('Remove the time to live').check();
+  await save(page);
+
+  await click(page, 'Delete');
+  await command('SET', 'draft:a', 'newer');
+  await showsValue(page, 'newer');
+  await sees(page, 'The key has changed since you saved it');
+  await click(page, 'Delete for good');
+  await sees(page, 'Nothing was written or deleted');
+  t.hasStrict(await stored('/kv/draft:a'), { value: 'newer' });
+});
+
+if (IS_LONG) {
+  t.test('keys are current, or marked as old', async (t) => {
+    await ask('POST', '/kv/mput', {
+      entries: Array.from({ length: 52 }, (_, at) => ({ key: `view:${10 + at}`, value: '' })),
+    });
+    await command('ZADD', 'view:00', '1736000000000123456', 'member');
+    const page = await open(t, 'keys?prefix=view:&key=view:61');
+    const failed: string[] = [];
+    page.on('response', (response) => response.status() >= 400 && failed.push(response.url()));
+    const list = card(page, 'Keys of default');
+    await sees(list, '50 of 53 keys');
+    await command('SET', 'view:61', 'unlisted', 'EX', 100_000);
+    await showsValue(page, 'unlisted');
+    await command('DEL', 'view:60');
+    await sees(list, /^As of \d/);
+    await sees(list, 'of 53 keys, counted at');
+    await click(page, 'Refresh');
+    await sees(list, '50 of 52 keys');
+    await command('EXPIRE', 'view:61', 1000);
+    await sees(card(page, 'Key'), /in 16 min/);
+    await command('PEXPIRE', 'view:61', 1);
+    await sees(card(page, 'Key'), 'The key has expired');
+    await click(page, 'view:00', 'link');
+    await sees(page.getByRole('table', { name: 'Elements' }), '1736000000000123392');
+    t.strictSame(failed, [], 'the page causes no failed request');
+  });
+
+  t.test('a failed listing recovers, a passed expiry is read again, and a lost stream is marked', async (t) => {
+    const mock = await startMockReplica();
+    t.teardown(() => mock.close());
+    const view = viewOf({ regions: ['eu'], replicasPerRegion: 3, partitions: { default: 1 } });
+    const pass = (seconds: number): void => mock.show({ ...view, time_ms: view.time_ms + 1000 * seconds });
+    const page = await openPage(t, browser, `${mock.url}#/keys`);
+    pass(0);
+    await sees(page, 'There is no leader');
+    const lock = { key: 'lock', value: '', revision: 1, expires_at_ms: view.time_ms + 3000 };
+    await page.route(/\/kv\?/, (route) => route.fulfill({ json: { items: [lock], next_cursor: null } }));
+    pass(1);
+    await sees(page, '2 s');
+    lock.expires_at_ms += 1_000_000;
+    pass(4);
+    await sees(page, '16 min');
+
+    await click(page, 'Overview', 'link');
+    await sees(page, 'All is well');
+    await sees(page, 'No archive is known');
+    const archive = {
+      target: '/srv/archive',
+      restorable_to_ms: view.time_ms,
+      lag_ms: 0,
+      is_running: false,
+      trouble: null,
+    };
+    const election = {
+      at_ms: 0,
+      level: 'info',
+      replicas: ['n1'],
+      message: 'became leader of orders',
+      detail: null,
+      count: 3,
+    } as const;
+    mock.show({ ...view, archives: [archive], events: [election] });
+    await sees(page, 'An archiver is silent');
+    await sees(page, 'leader of orders 3 elections');
+    mock.close();
+    await sees(page, /^As of \d/);
+    t.equal(await page.evaluate('getComputedStyle(document.querySelector(".stats")).filter'), 'grayscale(1)');
+  });
+}
 
 t.test('markup and odd bytes stay text, and survive an edit', async (t) => {
   const markup = '<img src=x onerror=alert(1)><script>alert(2)</script>';
@@ -360,6 +491,29 @@ if (IS_LONG) {
     await page.getByText(`The connection to ${own} is lost`).waitFor({ state: 'detached' });
   });
 
+  t.test('the page says up to when the cluster can be restored, also without a majority', async (t) => {
+    const toMs = Date.now() - 600_000;
+    await ask('POST', '/admin/archive/report', {
+      target: '/srv/a',
+      writer: 'w',
+      reports: 0,
+      restorable_to_ms: toMs,
+      last: true,
+    });
+    const page = await open(t, 'overview');
+    await sees(card(page, 'Findings'), 'KVORUM_TOKEN of a user with the role backup');
+    await Promise.all([cluster.kill('n2'), cluster.kill('n3')]);
+    await sees(page, /groups unavailable/);
+    await card(page, 'Findings').getByText('archive_behind').waitFor({ state: 'detached' });
+    const time = new Date(toMs).toLocaleTimeString('en-GB');
+    await sees(card(page, 'Archives'), `Restorable up to ${time}`);
+    await audit(t, page, 'an archive');
+    await Promise.all([cluster.start('n2'), cluster.start('n3')]);
+    await cluster.ready();
+    await cluster.client('n1').forgetArchive('/srv/a');
+    await sees(page, 'No archive is known');
+  });
+
   t.test('broken links, splits, moves and a large cluster', async (t) => {
     const mock = await startMockReplica();
     t.teardown(() => mock.close());
@@ -433,6 +587,11 @@ t.test('the page acts with the rights of the user who signs in', async (t) => {
   await click(page, 'user:110', 'link');
   await sees(page, 'You may read this key, but not change it');
   t.ok(await page.getByRole('button', { name: 'New key' }).isDisabled());
+  const grant = { role: 'read', keyspace: 'default', prefix: 'user:11' };
+  t.hasStrict(await ask('DELETE', '/admin/users/ann/grants', grant, root), { status: 200 });
+  await sees(page, 'You may not list these keys');
+  await sees(page, 'The key cannot be read');
+  t.equal(await valueField(page).count(), 0, 'a revoked grant ends the view of its keys');
   await page.getByLabel('Keyspace').selectOption('orders');
   await sees(page, 'You have no role in this keyspace');
   t.strictSame(await page.context().cookies(), [], 'no request of another site carries the login');
@@ -441,7 +600,7 @@ t.test('the page acts with the rights of the user who signs in', async (t) => {
   t.equal(await page.evaluate('sessionStorage.length'), 0);
 
   const { id, token } = (await ask('POST', '/admin/tokens', { user: 'ann' }, root)).body;
-  await signIn('', String(token));
+  await signIn('', `${String(token)} `);
   await sees(page, 'Sign out ann');
   await ask('DELETE', `/admin/tokens/${String(id)}`, undefined, root);
   await sees(page, 'Your login is no longer valid');

@@ -156,6 +156,7 @@ export function Pager({ children, onNext, onPrevious }: PagerProps): JSX.Element
       {(onNext !== null || onPrevious !== null) && (
         <span class="row">
           <button
+            type="button"
             class="button square"
             aria-label="Previous page"
             aria-disabled={!onPrevious}
@@ -163,7 +164,13 @@ export function Pager({ children, onNext, onPrevious }: PagerProps): JSX.Element
           >
             <Icon name="left" />
           </button>
-          <button class="button square" aria-label="Next page" aria-disabled={!onNext} onClick={() => onNext?.()}>
+          <button
+            type="button"
+            class="button square"
+            aria-label="Next page"
+            aria-disabled={!onNext}
+            onClick={() => onNext?.()}
+          >
             <Icon name="right" />
           </button>
         </span>

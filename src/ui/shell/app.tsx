@@ -70,7 +70,11 @@ function App({ views }: { readonly views: readonly View[] }): JSX.Element {
         </nav>
         <Account state={state} onSignIn={() => setSigningIn(true)} />
       </header>
-      <main ref={main} tabIndex={-1}>
+      <main
+        ref={main}
+        tabIndex={-1}
+        class={state.phase === 'live' || view === undefined || 'standalone' in view ? undefined : 'outdated'}
+      >
         {view !== undefined && <Content key={view.id} view={view} state={state} parameters={parameters} />}
       </main>
     </div>

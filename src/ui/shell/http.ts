@@ -24,6 +24,11 @@ export function toProblem(error: unknown): Problem {
   return error instanceof Problem ? error : new Problem(0, 'cannot_connect', 'The replica does not answer');
 }
 
+/** Whether a write that has met the problem may have taken effect. */
+export function isUnknown({ code }: Problem): boolean {
+  return ['outcome_unknown', 'cannot_connect', 'storage_failed', 'unexpected_response'].includes(code);
+}
+
 /** Parses a problem document. Other text, such as a proxy's error page, is described by its status. */
 export function parseProblem(text: string, status: number): Problem {
   try {

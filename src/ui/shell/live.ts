@@ -30,13 +30,23 @@ const INITIAL: LiveState = { phase: 'connecting', problem: null, session: null, 
 
 export const live = new Store(INITIAL);
 let connection: AbortController | null = null;
+/** The browser's monotonic time at which the latest view arrived. */
+let receivedMs = 0;
+
+/** The present cluster time, extrapolated from the latest view. */
+export function clusterNowMs(): number {
+  return Math.round((live.value.cluster?.time_ms ?? 0) + performance.now() - receivedMs);
+}
 
 export function startLive(): void {
   let hidden: ReturnType<typeof setTimeout> | undefined;
   const followVisibility = (): void => {
     clearTimeout(hidden);
     if (document.hidden) hidden = setTimeout(() => connection?.abort(), HIDDEN_MS_MAX);
-    else if (connection?.signal.aborted === true) void connect();
+    else if (connection?.signal.aborted === true) {
+      if (live.value.phase === 'live') live.value = { ...live.value, phase: 'connecting' };
+      void connect();
+    }
   };
   document.addEventListener('visibilitychange', followVisibility);
   authorization.subscribe(() => {
@@ -70,6 +80,7 @@ function receive({ data, event }: EventSourceMessage): void {
   if (event === 'session') live.value = { ...live.value, session: JSON.parse(data) as SessionView };
   if (event !== 'cluster') return;
   const cluster = JSON.parse(data) as ClusterView;
+  receivedMs = performance.now();
   live.value = { ...live.value, phase: 'live', problem: null, cluster, history: extend(live.value.history, cluster) };
 }
 

@@ -5,7 +5,8 @@ import { authorization, request, toProblem, type Problem } from './http.js';
 
 /** Builds the Authorization header: a token without a user name, or else Basic with UTF-8. */
 function headerOf(user: string, secret: string): string {
-  if (user === '' && /^[\x21-\x7e]+$/.test(secret)) return `Bearer ${secret}`;
+  // A pasted token often has a space or a line end around it. In a password, those count.
+  if (user === '' && /^[\x21-\x7e]+$/.test(secret.trim())) return `Bearer ${secret.trim()}`;
   return `Basic ${btoa(String.fromCharCode(...new TextEncoder().encode(`${user}:${secret}`)))}`;
 }
 

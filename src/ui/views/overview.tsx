@@ -2,7 +2,14 @@ import '../styles/overview.css';
 import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import { hasLeader } from '../../base/engines.js';
-import type { ClusterView, EventView, FindingView, ReplicaView, TrafficView } from '../../observe/cluster-view.js';
+import type {
+  ArchiveView,
+  ClusterView,
+  EventView,
+  FindingView,
+  ReplicaView,
+  TrafficView,
+} from '../../observe/cluster-view.js';
 import { Chart } from '../components/chart.js';
 import { Diagram, diagramReplicas } from '../components/diagram.js';
 import { Icon } from '../components/icon.js';
@@ -19,7 +26,9 @@ import {
   UNKNOWN,
 } from '../format.js';
 import type { ViewProps } from '../shell/app.js';
+import { live } from '../shell/live.js';
 import { navigate } from '../shell/location.js';
+import { useStore } from '../shell/store.js';
 
 const REPLICAS_PER_PAGE = 12;
 
@@ -55,6 +64,7 @@ export function Overview({ cluster, history, parameters }: ViewProps): JSX.Eleme
         <Verdict cluster={cluster} />
       </PageHeader>
       <Figures cluster={cluster} />
+      <Archives cluster={cluster} />
       <div class="overview-top">
         <Card title="Replicas and links" actions={roles} class="overview-diagram">
           <Diagram replicas={diagramReplicas(cluster, keyspace)} selected={selected} onSelect={select} />
@@ -71,13 +81,21 @@ export function Overview({ cluster, history, parameters }: ViewProps): JSX.Eleme
   );
 }
 
-function Verdict({ cluster: { findings, keyspaces, replicas } }: { readonly cluster: ClusterView }): JSX.Element {
+function Verdict({ cluster }: { readonly cluster: ClusterView }): JSX.Element {
+  const { archives, findings, keyspaces, replicas } = cluster;
+  if (useStore(live).phase !== 'live')
+    return (
+      <Badge tone="neutral" icon="clock">
+        As of {formatTime(cluster.time_ms)}
+      </Badge>
+    );
   const groups = keyspaces.flatMap((keyspace) => keyspace.groups);
   const unavailable = groups.filter(({ health }) => health === 'unavailable').length;
   if (unavailable > 0) return <Badge tone="bad">{plural(unavailable, 'group')} unavailable</Badge>;
   const isWhole = groups.every(({ health }) => health === 'healthy');
   if (!isWhole || replicas.some(({ state }) => state !== 'ready' && state !== 'unknown'))
     return <Badge tone="warn">Degraded</Badge>;
+  if (archives.some(({ is_running: isRunning }) => !isRunning)) return <Badge tone="warn">An archiver is silent</Badge>;
   if (findings.length > 0 && findings.every(({ finding }) => PROGRESS.has(finding)))
     return <Badge tone="info">Members are changing</Badge>;
   return findings.length > 0 ? (
@@ -114,6 +132,46 @@ function Figures({ cluster: { keyspaces, replicas, traffic } }: { readonly clust
         {(traffic?.p50_ms ?? null) === null ? 'No requests now' : `Median ${formatLatency(traffic?.p50_ms ?? null)}`}
       </Stat>
     </dl>
+  );
+}
+
+/** Says up to when the cluster can be restored. */
+function Archives({ cluster: { archives, time_ms: nowMs } }: { readonly cluster: ClusterView }): JSX.Element {
+  return (
+    <section class="card archives" aria-label="Archives">
+      {archives.map((archive) => (
+        <Archive key={archive.target} archive={archive} nowMs={nowMs} />
+      ))}
+      {archives.length === 0 && (
+        <p class="muted">
+          No archive is known. <code>kvorum archive run</code> keeps the cluster restorable to any moment.
+        </p>
+      )}
+    </section>
+  );
+}
+
+function Archive({ archive, nowMs }: { readonly archive: ArchiveView; readonly nowMs: number }): JSX.Element {
+  const { is_running: isRunning, restorable_to_ms: toMs, target, trouble } = archive;
+  return (
+    <div>
+      <div class="row">
+        <b>{toMs === null ? 'Not restorable yet' : `Restorable up to ${formatTime(toMs, nowMs)}`}</b>
+        <span class="muted">
+          {toMs !== null && `${formatDuration(nowMs - toMs)} ago, `}from <code>{target}</code>
+        </span>
+        {isRunning && trouble === null && <Badge tone="good">Archiving</Badge>}
+        {isRunning && trouble !== null && <Badge tone="warn">Archiver fails</Badge>}
+        {!isRunning && <Badge tone="warn">Archiver is silent</Badge>}
+      </div>
+      {trouble !== null && <p class="hint">Last error: {trouble}</p>}
+      {!isRunning && (
+        <p class="hint">
+          The archiver has stopped, its credentials are refused, or it reaches no majority.{' '}
+          <code>kvorum archive show</code> reads the exact time from the archive.
+        </p>
+      )}
+    </div>
   );
 }
 
@@ -238,9 +296,12 @@ function Events({ events, nowMs }: { readonly events: readonly EventView[]; read
                 <div>
                   <b>{formatNames(replicas)}</b> {message}
                   {count > replicas.length && (
-                    <span class="tag">
-                      {count} {isElection(message) ? 'elections' : 'times'}
-                    </span>
+                    <>
+                      {' '}
+                      <span class="tag">
+                        {count} {isElection(message) ? 'elections' : 'times'}
+                      </span>
+                    </>
                   )}
                   {count <= replicas.length && detail !== null && <span class="muted"> · {detail}</span>}
                 </div>

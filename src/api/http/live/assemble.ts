@@ -1,5 +1,6 @@
 /** Combines the serving replica's metadata with the samples of all replicas into one cluster view. */
 import type {
+  ArchiveView,
   ClusterView,
   GroupHealth,
   GroupView,
@@ -57,9 +58,20 @@ export function assembleView(router: Router, observed: Observed): ClusterView {
     replicas,
     keyspaces: router.keyspaces.map((keyspace) => keyspaceView(router, keyspace, known)).sort(byDatabase),
     traffic: trafficOf(observed.flatMap(([, { rates }]) => rates ?? [])),
+    archives: archivesOf(samples),
     findings: findingsOf(examined).slice(0, FINDINGS_MAX),
     events: mergeEvents(observed.flatMap(([, { events }]) => events)),
   };
+}
+
+/** The latest report of each archive. A replica that is not ready may have missed that an archive was forgotten. */
+function archivesOf(samples: readonly Sample[]): ArchiveView[] {
+  const ready = samples.filter((sample) => sample.ready);
+  const oldestFirst = (ready.length > 0 ? ready : samples)
+    .flatMap(({ archives }) => archives)
+    .sort((one, other) => (one.restorable_to_ms ?? 0) - (other.restorable_to_ms ?? 0));
+  const latest = new Map(oldestFirst.map((archive) => [archive.target, archive]));
+  return [...latest.values()].sort((one, other) => (one.target < other.target ? -1 : 1));
 }
 
 function replicaViews(observed: Observed, samples: readonly Sample[]): ReplicaView[] {

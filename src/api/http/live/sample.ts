@@ -1,7 +1,7 @@
 import { hasLeader } from '../../../base/engines.js';
 import { CALLS } from '../../../commands/table.js';
 import { followersOf } from '../../../engines/engine.js';
-import type { EventView } from '../../../observe/cluster-view.js';
+import type { ArchiveView, EventView } from '../../../observe/cluster-view.js';
 import type { ExaminedStatus } from '../../../observe/findings.js';
 import { SECONDS_BUCKETS } from '../../../observe/histogram.js';
 import type { RequestTotals } from '../../../observe/request-accounts.js';
@@ -20,6 +20,7 @@ export interface Sample extends ExaminedStatus {
   readonly uptime_ms: number;
   readonly ready: boolean;
   readonly draining: boolean;
+  readonly archives: readonly ArchiveView[];
   readonly members: readonly MemberSample[];
   readonly requests: RequestCounts;
   readonly journal: string;

@@ -108,6 +108,18 @@ const CLUSTER = part.record({
       p99_ms: MAYBE_NUMBER,
     }),
   ),
+  archives: part.list(
+    part.record({
+      target: part.TEXT,
+      restorable_to_ms: {
+        ...part.MAYBE_COUNT,
+        description: 'The latest restorable time that the archiver has reported',
+      },
+      lag_ms: part.COUNT,
+      is_running: part.FLAG,
+      trouble: part.MAYBE_TEXT,
+    }),
+  ),
   findings: {
     ...part.list(part.record({ replica: part.TEXT, finding: part.TEXT, detail: part.TEXT })),
     description: 'The findings of kvorum doctor',

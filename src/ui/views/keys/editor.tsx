@@ -1,249 +1,273 @@
 import type { JSX } from 'preact';
-import { useEffect, useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
+import { useLayoutEffect, useMemo, useRef, useState } from 'preact/hooks';
 import { hasLeader } from '../../../base/engines.js';
 import { Icon } from '../../components/icon.js';
 import { Card, Empty, Loading, Notice } from '../../components/parts.js';
-import { formatBytes, formatDuration } from '../../format.js';
-import { Problem, toProblem } from '../../shell/http.js';
+import { formatBytes, formatDuration, formatTime } from '../../format.js';
+import { isUnknown, Problem, toProblem } from '../../shell/http.js';
 import { escape, parse, preview, toText, unescape, write, type Notation } from './bytes.js';
+import { storeDraft, useDraft, type Draft, type Place } from './drafts.js';
 import { Elements, lengthText, summaryOf, typeName } from './elements.js';
 import { BreakQuestion, leaseName } from './leases.js';
-import { changeKey, Conflict, readKey, type Change, type Collection, type Item, type Source } from './requests.js';
+import { FOLLOWED_BYTES_MAX, OldBadge, useReading, type Reading } from './reading.js';
+import {
+  changeKey,
+  Conflict,
+  isSameBytes,
+  isSameItem,
+  readKey,
+  type Change,
+  type Item,
+  type Source,
+} from './requests.js';
+
+/** A write of the viewer. `value` is null for a delete. */
+export interface Written {
+  readonly key: string;
+  readonly value: Uint8Array | null;
+}
 
 export interface KeyEditorProps {
   readonly source: Source;
-  /** The key; null for a new one, which begins with `prefix`. */
-  readonly name: string | null;
+  readonly place: Place;
+  /** The beginning of a new key. */
   readonly prefix: string;
   /** The prefixes that the viewer may write. */
   readonly writable: readonly string[];
-  /** The cluster time. */
-  readonly nowMs: number;
-  /** The key in the listing. When it changes, an editor without edits reads the key again. */
-  readonly listed: Item | undefined;
-  /** The message about the last write of this key. */
-  readonly success: string | null;
-  /** Reports a write, or with a null message that the editor was closed. `key` is the one to show next. */
-  readonly onDone: (message: string | null, key: string | null) => void;
+  /** The value that the viewer has last saved in this key. */
+  readonly saved: Uint8Array | null;
+  /** Reports a write, or with null that the editor was closed. */
+  readonly onDone: (written: Written | null) => void;
 }
 
-/** The viewer's edits. A null field is untouched, so that the stored bytes or expiry stay exactly as they are. */
-interface Draft {
-  readonly text: string | null;
-  readonly notation: Notation | null;
-  readonly ttl: string | null;
-}
-
-const UNTOUCHED: Draft = { text: null, notation: null, ttl: null };
 const LEADERLESS_CHECK = 'Without a leader, the check for other changes covers only writes that reached this replica.';
 const NOTATIONS = { text: 'Text', escaped: 'Escaped', hex: 'Hex' } as const;
 
-/** Shows and edits one key. A write is conditional on the state that the editor has read. */
+/** Shows and edits one key. A write is conditional on the state that the viewer saw when beginning it. */
 export function KeyEditor(props: KeyEditorProps): JSX.Element {
-  const { listed, name, onDone, source } = props;
-  // A merged key can change without a new version, so without a leader every listing reads it again.
-  const listedState = hasLeader(source.keyspace) ? listed?.state : listed;
-  const [base, setBase] = useState<Item | Problem | null | undefined>(name === null ? null : undefined);
-  const [draft, setDraft] = useState(UNTOUCHED);
-  const isEdited = useRef(false);
-  isEdited.current = draft.text !== null || draft.ttl !== null;
+  const { onDone, place, source } = props;
+  const { name } = place;
+  const draft = useDraft(place);
+  const reading = useReading(source, {
+    id: name,
+    read: () => readKey(source, name ?? ''),
+    follows: (item) => (item?.value.length ?? 0) <= FOLLOWED_BYTES_MAX,
+    expiring: (item) => (item === null ? [] : [item]),
+  });
+  const { problem, value } = reading;
   const frame = useRef<HTMLDivElement>(null);
   useLayoutEffect(() => (frame.current?.querySelector<HTMLElement>('input') ?? frame.current)?.focus(), []);
-  const [writes, setWrites] = useState(0);
-  useEffect(() => {
-    if (name === null) return undefined;
-    let isCurrent = true;
-    const show = (result: Item | Problem | null): void => {
-      if (isCurrent && !isEdited.current) setBase(result);
-    };
-    readKey(source, name).then(show, (error: unknown) => show(toProblem(error)));
-    return () => void (isCurrent = false);
-  }, [listedState, source.isLocal, writes]);
-  const onWritten = (message: string, key: string | null, written: Item | null): void => {
-    setDraft({ ...UNTOUCHED, notation: draft.notation });
-    if (written === null) setWrites(writes + 1);
-    else setBase(written);
-    onDone(message, key);
-  };
-  const close = (
-    <button class="button square quiet" aria-label="Close" onClick={() => onDone(null, null)}>
-      <Icon name="x" />
-    </button>
+  const actions = (
+    <>
+      <OldBadge reading={reading} />
+      <button class="button square quiet" aria-label="Close" onClick={() => onDone(null)}>
+        <Icon name="x" />
+      </button>
+    </>
   );
+  const hasForm = name === null || value !== undefined || draft !== null;
   return (
     <div ref={frame} tabIndex={-1} class="key-editor">
-      <Card title={name === null ? 'New key' : 'Key'} actions={close}>
-        {base === undefined && <Loading label="Reading the key" />}
-        {base instanceof Problem && (
-          <Empty icon={base.status === 403 ? 'lock' : 'alert'} title="The key cannot be read">
-            <p role="alert">{base.message}</p>
+      <Card title={name === null ? 'New key' : 'Key'} actions={actions}>
+        {hasForm && <KeyForm {...{ ...props, draft, reading }} />}
+        {!hasForm && problem === null && <Loading label="Reading the key" />}
+        {!hasForm && problem !== null && (
+          <Empty icon={problem.status === 403 ? 'lock' : 'alert'} title="The key cannot be read">
+            <p role="alert">{problem.message}</p>
           </Empty>
         )}
-        {base !== undefined &&
-          !(base instanceof Problem) &&
-          // A draft that is kept after a conflict stays editable, and saving it replaces the collection.
-          (base?.collection && !isEdited.current ? (
-            <CollectionView {...{ ...props, base, setBase }} collection={base.collection} />
-          ) : (
-            <KeyForm {...{ ...props, base, draft, setBase, setDraft, onWritten }} />
-          ))}
       </Card>
     </div>
   );
 }
 
-interface CollectionViewProps extends KeyEditorProps {
-  readonly base: Item;
-  readonly collection: Collection;
-  readonly setBase: (base: Item | null) => void;
-}
-
-/** Shows a collection, which the page can delete but not edit. */
-function CollectionView(props: CollectionViewProps): JSX.Element {
-  const { base, collection, nowMs, onDone, setBase, source, writable } = props;
-  const { expiresAtMs, key } = base;
-  const [failure, setFailure] = useState<Conflict | Problem | null>(null);
-  const remove = (): void =>
-    void changeKey(source.keyspace, key, base, null).then(
-      () => onDone(`Deleted ${key}`, null),
-      (error: unknown) => {
-        setFailure(error instanceof Conflict ? error : toProblem(error));
-        if (error instanceof Conflict) setBase(error.current);
-      },
-    );
-  const leftMs = expiresAtMs === null ? null : Math.max(0, expiresAtMs - nowMs);
-  return (
-    <div class="stack">
-      <KeyFacts name={key} item={base} leftMs={leftMs} hasVersions={!hasLeader(source.keyspace)} />
-      <Elements key={collection.type} source={source} name={key} type={collection.type} item={base} nowMs={nowMs} />
-      {failure instanceof Conflict && (
-        <Notice tone="warn" title="The key was changed meanwhile">
-          Nothing was deleted.
-        </Notice>
-      )}
-      {failure instanceof Problem && <FailureNotice problem={failure} />}
-      {writable.some((prefix) => key.startsWith(prefix)) && <DeleteButtons onDelete={remove} />}
-    </div>
-  );
-}
-
 interface KeyFormProps extends KeyEditorProps {
-  readonly base: Item | null;
-  readonly draft: Draft;
-  readonly setBase: (base: Item | null) => void;
-  readonly setDraft: (draft: Draft) => void;
-  /** Reports a write, with the key's state after it if that could be read. */
-  readonly onWritten: (message: string, key: string | null, written: Item | null) => void;
+  readonly draft: Draft | null;
+  readonly reading: Reading<Item | null>;
 }
 
-/** The notation, text and bytes of the value in the editor. The bytes are null while the text is invalid. */
-function valueOf(base: Item | null, draft: Draft): { notation: Notation; text: string; bytes: Uint8Array | null } {
+interface ShownValue {
+  readonly notation: Notation;
+  readonly text: string;
+  /** Null while the text is invalid. */
+  readonly bytes: Uint8Array | null;
+}
+
+function valueOf({ base, value }: Pick<Draft, 'base' | 'value'>, wanted: Notation): ShownValue {
+  if (value !== null) return { ...value, bytes: parse(value.text, value.notation) };
   const stored = base?.value ?? new Uint8Array();
-  if (draft.text !== null) {
-    const notation = draft.notation ?? 'text';
-    return { notation, text: draft.text, bytes: parse(draft.text, notation) };
-  }
-  const wanted = draft.notation ?? 'text';
   const text = write(stored, wanted);
   return { notation: text === null ? 'escaped' : wanted, text: text ?? escape(stored), bytes: stored };
 }
 
-/** Builds the put that the form describes. Throws a Problem for invalid input. */
-function putOf({ base, draft, nowMs }: KeyFormProps): Change {
-  const { bytes } = valueOf(base, draft);
+/** Builds the put that a draft describes. Throws a Problem for invalid input. */
+function putOf(draft: Draft): Change {
+  const { needsTtl, ttl } = draft;
+  const { bytes } = valueOf(draft, 'text');
   if (bytes === null) throw new Problem(400, 'bad_request', 'The value is not hex: write two digits for each byte');
-  if (draft.ttl === null) {
-    const expiresAtMs = base?.expiresAtMs ?? null;
-    return { value: bytes, ttlMs: expiresAtMs === null ? null : Math.max(1, expiresAtMs - nowMs) };
-  }
-  if (draft.ttl.trim() === '') return { value: bytes, ttlMs: null };
-  const ttlMs = Math.round(1000 * Number(draft.ttl));
+  if (ttl === null && needsTtl)
+    throw new Problem(400, 'bad_request', 'The key had a time to live: enter a new one, or remove it');
+  if (ttl === null) return { value: bytes, ttlMs: 'unchanged' };
+  if (ttl.trim() === '') return { value: bytes, ttlMs: null };
+  const ttlMs = Math.round(1000 * Number(ttl));
   if (Number.isSafeInteger(ttlMs) && ttlMs >= 1) return { value: bytes, ttlMs };
   throw new Problem(400, 'bad_request', 'The time to live is a positive number of seconds, or empty for none');
 }
 
-/** The form's key with its present expiry, which the owner of a lease has moved since the editor read it. */
-async function withPresentExpiry({ base, source }: KeyFormProps): Promise<Item | null> {
-  if (base === null || base.lease === null) return base;
-  const present = await readKey({ ...source, isLocal: false }, base.key);
-  return present?.state === base.state ? present : base;
+function hasExpiry(item: Item | null): boolean {
+  return item !== null && item.expiresAtMs !== null;
 }
 
-function KeyForm(props: KeyFormProps): JSX.Element {
-  const { base, draft, name, nowMs, setDraft, source, success, writable } = props;
-  const [typedKey, setTypedKey] = useState(props.prefix);
-  const [failure, setFailure] = useState<Conflict | Problem | null>(null);
+/** Bases a draft on the key's present state. */
+function rebased(draft: Draft, present: Item | null): Draft {
+  // An untouched value follows the other writer's, unless that is no string, and only this copy is left.
+  const isString = present !== null && present.collection === null;
+  const value = draft.value ?? (isString ? null : textOf(draft.base?.value ?? new Uint8Array()));
+  return { ...draft, base: present, value, needsTtl: present === null && (draft.needsTtl || hasExpiry(draft.base)) };
+}
+
+/** A write that awaits the viewer's confirmation, with the state that the viewer saw when asking for it. */
+interface Question {
+  readonly base: Item;
+  readonly isDelete: boolean;
+}
+
+interface Writing {
+  readonly isBusy: boolean;
+  readonly failure: Conflict | Problem | null;
+  readonly forget: () => void;
+  /** Saves a draft, or with `isDelete` deletes the key, if the key is still in the state of the draft's base. */
+  readonly submit: (draft: Draft, isDelete: boolean) => Promise<void>;
+}
+
+function useWriting({ onDone, place, reading, source }: KeyFormProps, key: string): Writing {
+  const [failure, setFailure] = useState<Writing['failure']>(null);
   const [isBusy, setBusy] = useState(false);
-  const [asked, setAsked] = useState<{ readonly item: Item; readonly isDelete: boolean } | null>(null);
-  const key = escape(unescape(name ?? typedKey));
-  const mayWrite = name === null || writable.some((prefix) => key.startsWith(prefix));
-  const submit = async (isDelete: boolean): Promise<void> => {
+  const submit = async (draft: Draft, isDelete: boolean): Promise<void> => {
     if (isBusy) return;
     setBusy(true);
-    setAsked(null);
     try {
-      await changeKey(
-        source.keyspace,
-        key,
-        base,
-        isDelete ? null : putOf({ ...props, base: await withPresentExpiry(props) }),
-      );
-      const written = isDelete ? null : await readKey({ ...source, isLocal: false }, key).catch(() => null);
+      const change = isDelete ? null : putOf(draft);
+      await changeKey(source.keyspace, key, draft.base, change);
+      if (!isDelete) await reading.refresh();
       setFailure(null);
-      props.onWritten(isDelete ? `Deleted ${key}` : 'Saved', isDelete ? null : key, written);
+      storeDraft(place, null);
+      onDone({ key, value: change?.value ?? null });
     } catch (error) {
+      if (error instanceof Conflict) await reading.refresh();
       setFailure(error instanceof Conflict ? error : toProblem(error));
     }
     setBusy(false);
   };
-  const lease = base !== null && base.lease !== null ? base : null;
-  const ask = (isDelete: boolean): void =>
-    lease === null ? void submit(isDelete) : setAsked({ item: lease, isDelete });
-  const resolve = (current: Item | null, keepsEdits: boolean): void => {
-    const { notation, text } = valueOf(base, draft);
-    // An untouched value follows the other writer's, unless the key was deleted and only this copy is left.
-    const kept = current === null ? { ...draft, notation, text } : draft;
-    setDraft(keepsEdits ? kept : UNTOUCHED);
-    props.setBase(current);
-    setFailure(null);
+  return { isBusy, failure, forget: () => setFailure(null), submit };
+}
+
+interface Shown {
+  /** The key's latest known state. */
+  readonly present: Item | null;
+  /** The key when it last existed. */
+  readonly lastSeen: Item | null;
+  /** The viewer's draft, or else an untouched one of the present state. */
+  readonly draft: Draft;
+}
+
+function useShown({ draft, place: { name }, reading }: KeyFormProps, failure: Writing['failure']): Shown {
+  // A new key is read only by a write that finds it taken.
+  const known = name === null && failure instanceof Conflict ? failure.current : reading.value;
+  const present = known === undefined ? (draft?.base ?? null) : known;
+  const lastSeen = useRef(present);
+  lastSeen.current = present ?? lastSeen.current;
+  // A key that vanishes while it is open must not return without an expiry unawares.
+  const needsTtl = name !== null && present === null && hasExpiry(lastSeen.current);
+  const untouched = { base: present, value: null, ttl: null, needsTtl, newName: null };
+  return { present, lastSeen: lastSeen.current, draft: draft ?? untouched };
+}
+
+function KeyForm(props: KeyFormProps): JSX.Element {
+  const { place, reading, source, writable } = props;
+  const [question, setQuestion] = useState<Question | null>(null);
+  const typedKey = props.draft?.newName ?? props.prefix;
+  const key = escape(unescape(place.name ?? typedKey));
+  const { failure, forget, isBusy, submit } = useWriting(props, key);
+  const { draft, lastSeen, present } = useShown(props, failure);
+  const edit = (changes: Partial<Draft>): void => storeDraft(place, { ...draft, ...changes });
+  const isEdited = props.draft !== null;
+  const isOvertaken = !isBusy && !isSameItem(draft.base, present);
+  const mayWrite = place.name === null || writable.some((prefix) => key.startsWith(prefix));
+  // A draft that is kept after a conflict stays editable, and saving it replaces the collection.
+  const collection = isEdited ? null : (present?.collection ?? null);
+  const ask = (isDelete: boolean): void => {
+    const { base } = draft;
+    if (base !== null && (isDelete || base.lease !== null)) setQuestion({ base, isDelete });
+    else void submit(draft, isDelete);
   };
-  const rename = (typed: string): void => {
-    setTypedKey(typed);
+  const confirm = ({ base, isDelete }: Question): void => {
+    setQuestion(null);
+    void submit({ ...draft, base }, isDelete);
+  };
+  const resolve = (keepsEdits: boolean): void => {
+    storeDraft(place, keepsEdits ? rebased(draft, present) : null);
+    setQuestion(null);
+    forget();
+  };
+  const rename = (newName: string): void => {
     // A conflict, and the state read for it, belong to the previous name.
-    props.setBase(null);
-    setFailure(null);
+    edit({ newName, base: null });
+    forget();
   };
   const onSubmit = (event: Event): void => {
     event.preventDefault();
-    if (mayWrite) ask(false);
+    if (mayWrite && collection === null) ask(false);
   };
-  const leftMs = typeof base?.expiresAtMs === 'number' ? Math.max(0, base.expiresAtMs - nowMs) : null;
-  const isEdited = draft.text !== null || draft.ttl !== null;
+  const fields = { draft, edit, isReadOnly: !mayWrite || isBusy };
   return (
     <form class="stack" onSubmit={onSubmit}>
-      {name === null && <NewKeyField value={typedKey} onInput={rename} />}
-      {name !== null && <KeyFacts name={key} item={base} leftMs={leftMs} hasVersions={!hasLeader(source.keyspace)} />}
-      {base !== null && base.siblings.length > 1 && (
-        <Siblings item={base} onChoose={(value) => setDraft({ ...draft, ...textOf(value) })} />
+      {place.name === null ? (
+        <NewKeyField value={typedKey} onInput={rename} />
+      ) : (
+        <KeyFacts {...{ reading, source, lastSeen }} name={key} />
       )}
-      <ValueField base={base} draft={draft} isReadOnly={!mayWrite} setDraft={setDraft} />
-      <ExpiryField draft={draft} expires={leftMs !== null} isReadOnly={!mayWrite} setDraft={setDraft} />
-      {failure instanceof Conflict && (
-        <ConflictNotice current={failure.current} isNew={base === null} onResolve={resolve} />
+      {collection !== null && <Elements key={collection.type} source={source} name={key} type={collection.type} />}
+      {draft.base !== null && draft.base.siblings.length > 1 && (
+        <Siblings item={draft.base} onChoose={(value) => edit({ value: textOf(value) })} />
       )}
-      {failure instanceof Problem && <FailureNotice problem={failure} />}
-      {failure === null && success !== null && !isEdited && <Notice tone="good" title={success} />}
-      {!mayWrite && <Notice tone="info" title="You may read this key, but not change it" />}
-      {asked !== null && asked.item === base && (
-        <BreakQuestion {...asked} onCancel={() => setAsked(null)} onConfirm={() => void submit(asked.isDelete)} />
+      {collection === null && <ValueField {...fields} />}
+      {collection === null && <ExpiryField {...fields} />}
+      {isOvertaken && <ConflictNotice {...{ base: draft.base, present, failure }} onResolve={resolve} />}
+      {!isBusy && failure !== null && (failure instanceof Problem || !isOvertaken) && (
+        <FailureNotice failure={failure} />
       )}
-      {mayWrite && <Actions item={base} isBusy={isBusy} onDelete={() => ask(true)} />}
+      {failure === null && !isEdited && <SavedNotice saved={props.saved} reading={reading} />}
+      {!mayWrite && reading.problem === null && <Notice tone="info" title="You may read this key, but not change it" />}
+      {mayWrite && (
+        <Actions
+          {...{ isBusy, question }}
+          maySave={collection === null}
+          mayDelete={draft.base !== null}
+          onDelete={() => ask(true)}
+          onCancel={() => setQuestion(null)}
+          onConfirm={confirm}
+        />
+      )}
       {mayWrite && !hasLeader(source.keyspace) && <p class="hint">{LEADERLESS_CHECK}</p>}
     </form>
   );
 }
 
-function textOf(value: Uint8Array): Pick<Draft, 'notation' | 'text'> {
+function SavedNotice({
+  reading: { problem, value },
+  saved,
+}: Pick<KeyFormProps, 'reading' | 'saved'>): JSX.Element | null {
+  if (saved === null) return null;
+  const isReplaced = problem === null && value !== undefined && (value === null || !isSameBytes(value.value, saved));
+  return isReplaced ? (
+    <Notice tone="info" title="The key has changed since you saved it" />
+  ) : (
+    <Notice tone="good" title="Saved" />
+  );
+}
+
+function textOf(value: Uint8Array): NonNullable<Draft['value']> {
   const text = toText(value);
   return text === null ? { notation: 'escaped', text: escape(value) } : { notation: 'text', text };
 }
@@ -265,22 +289,35 @@ function NewKeyField(props: { readonly value: string; readonly onInput: (value: 
   );
 }
 
-interface KeyFactsProps {
+interface KeyFactsProps extends Pick<KeyFormProps, 'reading' | 'source'> {
   readonly name: string;
-  readonly item: Item | null;
-  readonly leftMs: number | null;
-  readonly hasVersions: boolean;
+  /** The key when it last existed. */
+  readonly lastSeen: Item | null;
 }
 
-function KeyFacts({ hasVersions, item, leftMs, name }: KeyFactsProps): JSX.Element {
+/** Describes a key that existed as `item`, and does not any more. */
+function goneText(item: Item): string {
+  return hasExpiry(item) ? 'The key has expired, or was deleted' : 'The key was deleted meanwhile';
+}
+
+function KeyFacts({ lastSeen, name, reading, source }: KeyFactsProps): JSX.Element {
+  const { atMs, problem, value: item } = reading;
+  const hasVersions = !hasLeader(source.keyspace);
   return (
     <>
       <h3 class="key-name">{name.trim() === '' ? `"${name}"` : name}</h3>
-      {item === null ? (
-        <Notice tone="info" title="This key does not exist">
+      {problem !== null && (
+        <Notice tone="warn" title="The key cannot be read">
+          {problem.message}
+          {item !== undefined && <p>This is its state of {formatTime(atMs)}.</p>}
+        </Notice>
+      )}
+      {item === null && (
+        <Notice tone="info" title={lastSeen === null ? 'This key does not exist' : goneText(lastSeen)}>
           Saving creates it.
         </Notice>
-      ) : (
+      )}
+      {item !== null && item !== undefined && (
         <dl class="facts">
           {[
             [hasVersions ? 'Version' : 'Revision', item.state],
@@ -291,7 +328,12 @@ function KeyFacts({ hasVersions, item, leftMs, name }: KeyFactsProps): JSX.Eleme
                   ['Length', lengthText(item.collection)],
                 ]),
             ...(item.lease === null
-              ? [['Expires', leftMs === null ? 'never' : `in ${formatDuration(leftMs)}`]]
+              ? [
+                  [
+                    'Expires',
+                    item.expiresAtMs === null ? 'never' : `in ${formatDuration(item.expiresAtMs - source.nowMs)}`,
+                  ],
+                ]
               : [
                   ['Type', leaseName(item)],
                   ['Expires', 'if not renewed'],
@@ -308,16 +350,21 @@ function KeyFacts({ hasVersions, item, leftMs, name }: KeyFactsProps): JSX.Eleme
   );
 }
 
-function ValueField({
-  base,
-  draft,
-  isReadOnly,
-  setDraft,
-}: Pick<KeyFormProps, 'base' | 'draft' | 'setDraft'> & { readonly isReadOnly: boolean }): JSX.Element {
-  const { bytes, notation, text } = useMemo(() => valueOf(base, draft), [base, draft]);
+interface FieldProps {
+  readonly draft: Draft;
+  readonly edit: (changes: Partial<Draft>) => void;
+  readonly isReadOnly: boolean;
+}
+
+function ValueField({ draft, edit, isReadOnly }: FieldProps): JSX.Element {
+  const [wanted, setWanted] = useState<Notation>('text');
+  const { bytes, notation, text } = useMemo(() => valueOf(draft, wanted), [draft.base, draft.value, wanted]);
   const isText = useMemo(() => bytes !== null && toText(bytes) !== null, [bytes]);
-  const convert = (to: Notation): void =>
-    setDraft({ ...draft, notation: to, text: draft.text === null || bytes === null ? null : write(bytes, to) });
+  const convert = (to: Notation): void => {
+    setWanted(to);
+    const converted = draft.value === null || bytes === null ? null : write(bytes, to);
+    if (converted !== null) edit({ value: { notation: to, text: converted } });
+  };
   return (
     <div class="field">
       <div class="row spread">
@@ -345,38 +392,35 @@ function ValueField({
         readOnly={isReadOnly}
         aria-invalid={bytes === null}
         value={text}
-        onInput={({ currentTarget }) => setDraft({ ...draft, notation, text: currentTarget.value })}
+        onInput={({ currentTarget }) => edit({ value: { notation, text: currentTarget.value } })}
       />
       {notation === 'escaped' && <span class="hint">{'\\xHH is any byte, and \\\\ is a backslash.'}</span>}
     </div>
   );
 }
 
-interface ExpiryFieldProps extends Pick<KeyFormProps, 'draft' | 'setDraft'> {
-  /** Whether the stored value has a time to live. */
-  readonly expires: boolean;
-  readonly isReadOnly: boolean;
-}
-
-function ExpiryField({ draft, expires, isReadOnly, setDraft }: ExpiryFieldProps): JSX.Element {
+function ExpiryField({ draft, edit, isReadOnly }: FieldProps): JSX.Element {
+  const expires = draft.needsTtl || hasExpiry(draft.base);
+  const untouched = draft.needsTtl ? 'Enter a new one' : 'Unchanged';
   return (
     <>
       <label class="field">
         Time to live in seconds
         <input
           inputMode="decimal"
-          placeholder={expires && draft.ttl === null ? 'Unchanged' : 'Never expires'}
+          placeholder={expires && draft.ttl === null ? untouched : 'Never expires'}
           readOnly={isReadOnly}
           value={draft.ttl ?? ''}
-          onInput={({ currentTarget: { value } }) => setDraft({ ...draft, ttl: value === '' ? null : value })}
+          onInput={({ currentTarget: { value } }) => edit({ ttl: value === '' ? null : value })}
         />
       </label>
-      {!isReadOnly && expires && (
+      {expires && (
         <label class="inline-field">
           <input
             type="checkbox"
+            disabled={isReadOnly}
             checked={draft.ttl === ''}
-            onChange={() => setDraft({ ...draft, ttl: draft.ttl === '' ? null : '' })}
+            onChange={() => edit({ ttl: draft.ttl === '' ? null : '' })}
           />
           Remove the time to live
         </label>
@@ -411,27 +455,35 @@ function Siblings({
 }
 
 interface ConflictNoticeProps {
-  readonly current: Item | null;
-  readonly isNew: boolean;
-  readonly onResolve: (current: Item | null, keepsEdits: boolean) => void;
+  readonly base: Item | null;
+  readonly present: Item | null;
+  readonly failure: Writing['failure'];
+  readonly onResolve: (keepsEdits: boolean) => void;
 }
 
-function ConflictNotice({ current, isNew, onResolve }: ConflictNoticeProps): JSX.Element {
+function ConflictNotice({ base, failure, onResolve, present }: ConflictNoticeProps): JSX.Element {
+  const text = useMemo(() => present && textOf(present.value).text, [present]);
   const title =
-    current === null
-      ? 'The key was deleted meanwhile'
-      : isNew
-        ? 'The key exists already'
+    base === null
+      ? 'The key exists already'
+      : present === null
+        ? 'Your edits are of a key that is gone'
         : 'The key was changed meanwhile';
   return (
     <Notice tone="warn" title={title}>
-      Nothing was written.
-      {current !== null && <p class="bytes">Now: {summaryOf(current)}</p>}
+      {failure instanceof Conflict && <p>Nothing was written.</p>}
+      {present?.collection && <p class="bytes">Now: {summaryOf(present)}</p>}
+      {present?.collection === null && (
+        <label class="field">
+          Present value
+          <textarea class="mono" rows={6} readOnly value={text ?? ''} />
+        </label>
+      )}
       <div class="row">
-        <button type="button" class="button" onClick={() => onResolve(current, false)}>
+        <button type="button" class="button" onClick={() => onResolve(false)}>
           Discard my edits
         </button>
-        <button type="button" class="button" onClick={() => onResolve(current, true)}>
+        <button type="button" class="button" onClick={() => onResolve(true)}>
           Keep my edits
         </button>
       </div>
@@ -439,61 +491,69 @@ function ConflictNotice({ current, isNew, onResolve }: ConflictNoticeProps): JSX
   );
 }
 
-function FailureNotice({ problem }: { readonly problem: Problem }): JSX.Element {
-  const isUnknown = ['outcome_unknown', 'cannot_connect', 'storage_failed', 'unexpected_response'].includes(
-    problem.code,
-  );
+function FailureNotice({ failure }: { readonly failure: Conflict | Problem }): JSX.Element {
+  if (failure instanceof Conflict) {
+    return (
+      <Notice tone="warn" title="The key was changed meanwhile">
+        Nothing was written or deleted.
+      </Notice>
+    );
+  }
   return (
-    <Notice tone="bad" title={isUnknown ? 'The write may or may not have taken effect' : 'Nothing was written'}>
-      {problem.message}
+    <Notice
+      tone="bad"
+      title={isUnknown(failure) ? 'The write may or may not have taken effect' : 'Nothing was written'}
+    >
+      {failure.message}
     </Notice>
   );
 }
 
-function Actions({
-  isBusy,
-  item,
-  onDelete,
-}: {
-  readonly item: Item | null;
+interface ActionsProps {
   readonly isBusy: boolean;
+  readonly maySave: boolean;
+  readonly mayDelete: boolean;
+  readonly question: Question | null;
   readonly onDelete: () => void;
-}): JSX.Element {
-  return (
-    <div class="row spread">
-      <button class="button primary" aria-busy={isBusy}>
-        Save
-      </button>
-      {item?.lease === null && <DeleteButtons onDelete={onDelete} />}
-      {item !== null && item.lease !== null && (
-        <button type="button" class="button danger" onClick={onDelete}>
-          <Icon name="trash" /> Delete
-        </button>
-      )}
-    </div>
-  );
+  readonly onCancel: () => void;
+  readonly onConfirm: (question: Question) => void;
 }
 
-function DeleteButtons({ onDelete }: { readonly onDelete: () => void }): JSX.Element {
-  const [isConfirming, setConfirming] = useState(false);
-  const confirm = (): void => {
-    setConfirming(false);
-    onDelete();
-  };
+function Actions({ isBusy, mayDelete, maySave, onCancel, onConfirm, onDelete, question }: ActionsProps): JSX.Element {
+  const isConfirming = question !== null && question.base.lease === null;
   return (
-    <span class="row">
-      <button
-        type="button"
-        class={isConfirming ? 'button' : 'button danger'}
-        onClick={() => setConfirming(!isConfirming)}
-      >
-        {!isConfirming && <Icon name="trash" />} {isConfirming ? 'Cancel' : 'Delete'}
-      </button>
-      {isConfirming && (
-        <button type="button" class="button danger" onClick={confirm}>
-          <Icon name="trash" /> Delete for good
-        </button>
+    <>
+      {question !== null && !isConfirming && (
+        <BreakQuestion
+          item={question.base}
+          isDelete={question.isDelete}
+          onCancel={onCancel}
+          onConfirm={() => onConfirm(question)}
+        />
       )}
-    </span>
+      <div class="row spread">
+        {maySave && (
+          <button class="button primary" aria-busy={isBusy}>
+            Save
+          </button>
+        )}
+        {(mayDelete || isConfirming) && (
+          <span class="row">
+            <button
+              type="button"
+              class={isConfirming ? 'button' : 'button danger'}
+              onClick={isConfirming ? onCancel : onDelete}
+            >
+              {!isConfirming && <Icon name="trash" />} {isConfirming ? 'Cancel' : 'Delete'}
+            </button>
+            {isConfirming && (
+              <button type="button" class="button danger" onClick={() => onConfirm(question)}>
+                <Icon name="trash" /> Delete for good
+              </button>
+            )}
+          </span>
+        )}
+      </div>
+    </>
   );
 }

@@ -1,9 +1,9 @@
 import type { JSX } from 'preact';
-import { useEffect, useState } from 'preact/hooks';
+import { useState } from 'preact/hooks';
 import { Empty, Loading, Notice, Pager } from '../../components/parts.js';
-import { formatCount, formatDuration, plural, UNKNOWN } from '../../format.js';
-import { toProblem, type Problem } from '../../shell/http.js';
+import { formatCount, formatDuration, plural, sum, UNKNOWN } from '../../format.js';
 import { escape, preview } from './bytes.js';
+import { FOLLOWED_BYTES_MAX, OldBadge, useReading } from './reading.js';
 import { listElements, type Collection, type ElementPage, type Item, type Source } from './requests.js';
 
 const TYPES: Readonly<Record<Collection['type'], { name: string; unit: string; columns: readonly string[] }>> = {
@@ -36,37 +36,34 @@ interface ElementsProps {
   readonly source: Source;
   readonly name: string;
   readonly type: Collection['type'];
-  /** The key as last read. The page is read again whenever the key is. */
-  readonly item: Item;
-  readonly nowMs: number;
 }
 
 /** Shows the elements of a collection, a page at a time. */
-export function Elements({ item, name, nowMs, source, type }: ElementsProps): JSX.Element {
+export function Elements({ name, source, type }: ElementsProps): JSX.Element {
   const [cursors, setCursors] = useState<readonly string[]>([]);
   const cursor = cursors.at(-1) ?? null;
-  const [loaded, setLoaded] = useState<{ cursor: string | null; page?: ElementPage; problem?: Problem } | null>(null);
-  useEffect(() => {
-    let isCurrent = true;
-    listElements(source, name, cursor).then(
-      (page) => isCurrent && setLoaded({ cursor, page }),
-      (error: unknown) => isCurrent && setLoaded({ cursor, problem: toProblem(error) }),
-    );
-    return () => void (isCurrent = false);
-  }, [cursor, item, source.isLocal]);
-  const { page, problem } = loaded?.cursor === cursor ? loaded : {};
+  const reading = useReading(source, {
+    id: `${cursor} ${name}`,
+    read: () => listElements(source, name, cursor),
+    follows: ({ rows }) =>
+      sum(rows.flatMap(({ strings }) => strings.map(({ length }) => length))) <= FOLLOWED_BYTES_MAX,
+    expiring: ({ rows }) => rows,
+  });
+  const { problem } = reading;
+  const page = problem === null ? reading.value : undefined;
   const next = page?.nextCursor ?? null;
   return (
     <div class="elements">
-      {problem !== undefined && (
+      {problem === null && <OldBadge reading={reading} />}
+      {problem !== null && (
         <Notice tone="bad" title="The elements cannot be read">
           {problem.message}
         </Notice>
       )}
-      {problem === undefined && page === undefined && <Loading label="Reading the elements" />}
+      {problem === null && page === undefined && <Loading label="Reading the elements" />}
       {page?.rows.length === 0 && <Empty icon="layers" title="No elements" />}
       {page !== undefined && page.rows.length > 0 && (
-        <ElementTable key={cursor} page={page} type={type} nowMs={nowMs} />
+        <ElementTable key={cursor} page={page} type={type} nowMs={source.nowMs} />
       )}
       {(next !== null || cursor !== null) && (
         <Pager
@@ -89,7 +86,7 @@ function ElementTable({
   nowMs,
   page,
   type,
-}: Pick<ElementsProps, 'nowMs' | 'type'> & { readonly page: ElementPage }): JSX.Element {
+}: Pick<ElementsProps, 'type'> & { readonly page: ElementPage; readonly nowMs: number }): JSX.Element {
   const hasExpiries = page.rows.some(({ expiresAtMs }) => expiresAtMs !== null);
   return (
     <table class={`elements-table ${type}`} aria-label="Elements">

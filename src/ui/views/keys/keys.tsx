@@ -6,13 +6,14 @@ import { Icon } from '../../components/icon.js';
 import { Badge, Card, Empty, Loading, Notice, PageHeader, Pager, Scroll } from '../../components/parts.js';
 import { formatBytes, formatCount, formatTime, plural, UNKNOWN } from '../../format.js';
 import type { ViewProps } from '../../shell/app.js';
-import { toProblem, type Problem } from '../../shell/http.js';
 import { linkTo, navigate, type Parameters } from '../../shell/location.js';
 import { preview } from './bytes.js';
-import { KeyEditor } from './editor.js';
+import { OtherDrafts } from './drafts.js';
+import { KeyEditor, type Written } from './editor.js';
 import { lengthText, timeLeftText, typeName } from './elements.js';
 import { useFollowing, type Following } from './follow.js';
-import { LeaseBadge, useRelisting } from './leases.js';
+import { LeaseBadge } from './leases.js';
+import { OldBadge, useReading, type Reading } from './reading.js';
 import { countKeys, listKeys, type Count, type Item, type Page, type Source } from './requests.js';
 import { prefixesWith } from './rights.js';
 
@@ -44,21 +45,24 @@ function Browser({ cluster, keyspace, parameters, session }: BrowserProps): JSX.
   const [prefix, key] = [parameters.get('prefix') ?? '', parameters.get('key')];
   const [isFollowing, setFollowing] = useState(false);
   const [isLocal, setLocal] = useState(false);
-  const [outcome, setOutcome] = useState<{ readonly text: string; readonly key: string | null } | null>(null);
+  const [refreshes, setRefreshes] = useState(0);
+  const [outcome, setOutcome] = useState<Written | null>(null);
   const heading = useRef<HTMLDivElement>(null);
-  const source = { keyspace, isLocal };
+  const source = { keyspace, isLocal, refreshes, grants: session.grants, nowMs: cluster.time_ms };
+  const refresh = (): void => setRefreshes((count) => count + 1);
   const listing = useListing(source, prefix);
   const following = useFollowing({ isOn: isFollowing, keyspace, prefix, ...listing });
-  useRelisting(listing.page?.items ?? [], cluster.time_ms, listing.refresh);
   const here = { keyspace: keyspace.name, prefix };
   const isNew = key === null && parameters.has('new');
   const isEditing = key !== null || isNew;
   const writable = prefixesWith('write', session, keyspace.name);
   useEffect(() => setOutcome(null), [keyspace.name, prefix]);
-  const onDone = (text: string | null, next: string | null): void => {
-    setOutcome(text === null ? null : { text, key: next });
-    if (text !== null) listing.refresh();
-    navigate('keys', { ...here, key: next }, text !== null);
+  const place = { user: session.user, keyspace: keyspace.name, name: key };
+  const onDone = (written: Written | null): void => {
+    const next = written?.value ? written.key : null;
+    setOutcome(written);
+    if (written !== null) refresh();
+    navigate('keys', { ...here, key: next }, written !== null);
     if (next === null) heading.current?.focus();
   };
   return (
@@ -75,33 +79,26 @@ function Browser({ cluster, keyspace, parameters, session }: BrowserProps): JSX.
           <Icon name="plus" /> New key
         </button>
       </PageHeader>
-      <Toolbar
-        keyspaces={cluster.keyspaces}
-        source={source}
-        prefix={prefix}
-        onLocal={setLocal}
-        onRefresh={listing.refresh}
-      />
-      {outcome?.key === null && !isEditing && <Notice tone="good" title={outcome.text} />}
+      <Toolbar keyspaces={cluster.keyspaces} source={source} prefix={prefix} onLocal={setLocal} onRefresh={refresh} />
+      <OtherDrafts user={session.user} open={isEditing ? place : null} />
+      {outcome?.value === null && !isEditing && <Notice tone="good" title={`Deleted ${outcome.key}`} />}
       <div class={`keys-layout${isEditing || isFollowing ? ' with-panel' : ''}`}>
         <div class="stack keys-panel">
           {isEditing && (
             <KeyEditor
               key={`${keyspace.name} ${isNew} ${key}`}
-              source={source}
-              name={key}
-              prefix={prefix}
-              writable={writable}
-              nowMs={cluster.time_ms}
-              listed={listing.page?.items.find((item) => item.key === key)}
-              success={outcome?.key === key && key !== null ? outcome.text : null}
-              onDone={onDone}
+              {...{ source, place, prefix, writable, onDone }}
+              saved={outcome?.key === key ? outcome.value : null}
             />
           )}
           {isFollowing && <Changes following={following} />}
         </div>
         <div ref={heading} tabIndex={-1} class="keys-list">
-          <Card title={`Keys of ${keyspace.name}`} isFlush>
+          <Card
+            title={`Keys of ${keyspace.name}`}
+            actions={following.mode === 'connecting' && <OldBadge reading={listing.reading} />}
+            isFlush
+          >
             <KeyList
               {...{ listing, here, selected: key, nowMs: cluster.time_ms }}
               readable={prefixesWith('read', session, keyspace.name)}
@@ -172,10 +169,11 @@ function Toolbar({ keyspaces, onLocal, onRefresh, prefix, source: { isLocal, key
 }
 
 interface Listing {
+  readonly reading: Reading<Page>;
+  /** The listed page; null unless the latest read has succeeded. */
   readonly page: Page | null;
-  readonly problem: Problem | null;
   /** The number of keys with the prefix, if there are several pages. */
-  readonly total: Count | null;
+  readonly total: Reading<Count>;
   readonly cursor: string | null;
   readonly number: number;
   readonly refresh: () => void;
@@ -183,7 +181,7 @@ interface Listing {
   readonly onNext: (() => void) | null;
 }
 
-/** Loads a page of a listing, with at most one request in flight however often it is refreshed. */
+/** Loads a page of a listing. It does not follow the writes by itself, which would move the rows under the pointer. */
 function useListing(source: Source, prefix: string): Listing {
   const range = `${source.keyspace.name} ${source.isLocal} ${prefix}`;
   const [paging, setPaging] = useState<{ readonly range: string; readonly cursors: readonly string[] }>({
@@ -192,56 +190,22 @@ function useListing(source: Source, prefix: string): Listing {
   });
   const cursors = paging.range === range ? paging.cursors : [];
   const cursor = cursors.at(-1) ?? null;
-  const id = `${cursor} ${range}`;
-  const [loaded, setLoaded] = useState<{
-    readonly id: string;
-    readonly page?: Page;
-    readonly problem?: Problem;
-  } | null>(null);
-  const [total, setTotal] = useState<Count | null>(null);
-  const reload = useRef<() => void>(() => undefined);
-  useEffect(() => {
-    let [isCurrent, isLoading, isStale] = [true, false, false];
-    const load = async (): Promise<void> => {
-      isStale = true;
-      if (isLoading) return;
-      isLoading = true;
-      while (isStale) {
-        isStale = false;
-        const result = await listKeys(source, prefix, cursor).then(
-          (page) => ({ page }),
-          (error: unknown) => ({ problem: toProblem(error) }),
-        );
-        if (!isCurrent) return;
-        setLoaded({ id, ...result });
-      }
-      isLoading = false;
-    };
-    reload.current = () => void load();
-    void load();
-    return () => void (isCurrent = false);
-  }, [id]);
-  const { page = null, problem = null } = loaded?.id === id ? loaded : {};
+  const reading = useReading(source, {
+    id: `${cursor} ${prefix}`,
+    read: () => listKeys(source, prefix, cursor),
+    expiring: ({ items }) => items,
+  });
+  const page = reading.problem === null ? (reading.value ?? null) : null;
   const next = page?.nextCursor ?? null;
   const hasPages = next !== null || cursor !== null;
-  useEffect(() => {
-    let isCurrent = true;
-    setTotal(null);
-    // The count is optional: the listing reports any problem.
-    if (hasPages)
-      countKeys(source, prefix).then(
-        (count) => isCurrent && setTotal(count),
-        () => undefined,
-      );
-    return () => void (isCurrent = false);
-  }, [range, hasPages]);
+  const total = useReading(source, { id: hasPages ? prefix : null, read: () => countKeys(source, prefix) });
   return {
+    reading,
     page,
-    problem,
     total,
     cursor,
     number: cursors.length + 1,
-    refresh: () => reload.current(),
+    refresh: () => void reading.refresh(),
     onPrevious: cursor === null ? null : () => setPaging({ range, cursors: cursors.slice(0, -1) }),
     onNext: next === null ? null : () => setPaging({ range, cursors: [...cursors, next] }),
   };
@@ -256,7 +220,8 @@ interface KeyListProps {
 }
 
 function KeyList({ here, listing, nowMs, readable, selected }: KeyListProps): JSX.Element {
-  const { number, onNext, onPrevious, page, problem, total } = listing;
+  const { number, onNext, onPrevious, page, total } = listing;
+  const { problem } = listing.reading;
   if (problem?.status === 403) {
     return (
       <Empty icon="lock" title="You may not list these keys">
@@ -290,7 +255,6 @@ function KeyList({ here, listing, nowMs, readable, selected }: KeyListProps): JS
       </Empty>
     );
   }
-  const all = total === null ? '' : ` of ${total.complete ? '' : 'at least '}${plural(total.count, 'key')}`;
   return (
     <>
       {page === null ? (
@@ -300,10 +264,19 @@ function KeyList({ here, listing, nowMs, readable, selected }: KeyListProps): JS
       )}
       <Pager onNext={onNext} onPrevious={onPrevious}>
         {page !== null &&
-          (hasPages ? `Page ${number}: ${formatCount(page.items.length)}${all}` : plural(page.items.length, 'key'))}
+          (hasPages
+            ? `Page ${number}: ${formatCount(page.items.length)}${totalText(total)}`
+            : plural(page.items.length, 'key'))}
       </Pager>
     </>
   );
+}
+
+/** The count is optional: the listing reports any problem. */
+function totalText({ atMs, isOld, problem, value }: Reading<Count>): string {
+  if (value === undefined || problem !== null) return '';
+  const text = ` of ${value.complete ? '' : 'at least '}${plural(value.count, 'key')}`;
+  return isOld ? `${text}, counted at ${formatTime(atMs)}` : text;
 }
 
 function KeyTable({

@@ -1,6 +1,5 @@
 /** Locks, elections and registrations. Their owners move the expiry without an event, so the page counts none of them down. */
 import type { JSX } from 'preact';
-import { useEffect } from 'preact/hooks';
 import { Badge, Notice } from '../../components/parts.js';
 import type { Item } from './requests.js';
 
@@ -22,13 +21,6 @@ export function LeaseBadge({ item }: { readonly item: Item }): JSX.Element {
       {leaseName(item)}
     </Badge>
   );
-}
-
-/** Lists the keys again once the listed expiry of a lease has passed: only a new listing tells whether it was renewed. */
-export function useRelisting(items: readonly Item[], nowMs: number, refresh: () => void): void {
-  useEffect(() => {
-    if (items.some(({ expiresAtMs, lease }) => lease !== null && (expiresAtMs ?? Infinity) <= nowMs)) refresh();
-  }, [nowMs]);
 }
 
 interface BreakQuestionProps {

@@ -1,7 +1,9 @@
 /** The requests of the key browser. Keys and prefixes are in the escaped notation of bytes.ts. */
 import { hasLeader } from '../../../base/engines.js';
-import type { KeyspaceView } from '../../../observe/cluster-view.js';
+import { formatShortest } from '../../../lua/numbers.js';
+import type { GrantView, KeyspaceView } from '../../../observe/cluster-view.js';
 import { Problem, request, toProblem } from '../../shell/http.js';
+import { clusterNowMs } from '../../shell/live.js';
 import { escape, fromJson, percentEncode, toBase64, unescape } from './bytes.js';
 
 export const KEYS_PER_PAGE = 50;
@@ -71,9 +73,13 @@ export function itemOf(json: ItemJson): Item {
 export function isSameItem(one: Item | null, other: Item | null): boolean {
   if (one === null || other === null) return one === other;
   // The renewal of a lease is no change.
-  const facts = ({ collection, expiresAtMs, lease, siblings, state, value }: Item): string =>
-    [state, siblings.length, collection?.length, lease ?? expiresAtMs, value.length].join();
-  return facts(one) === facts(other) && one.value.every((byte, at) => byte === other.value[at]);
+  const facts = ({ collection, expiresAtMs, lease, siblings, state }: Item): string =>
+    [state, siblings.length, collection?.length, lease ?? expiresAtMs].join();
+  return facts(one) === facts(other) && isSameBytes(one.value, other.value);
+}
+
+export function isSameBytes(one: Uint8Array, other: Uint8Array): boolean {
+  return one === other || (one.length === other.length && one.every((byte, at) => byte === other[at]));
 }
 
 /** The keyspace that requests go to, and how they read. */
@@ -81,6 +87,11 @@ export interface Source {
   readonly keyspace: KeyspaceView;
   /** Whether reads use the serving replica's own copy, which needs no quorum and may be stale. */
   readonly isLocal: boolean;
+  readonly grants: readonly GrantView[];
+  /** The cluster time of the latest view. */
+  readonly nowMs: number;
+  /** Counts the presses of Refresh and the viewer's writes, each of which repeats all reads. */
+  readonly refreshes: number;
 }
 
 function baseOf({ name }: KeyspaceView): string {
@@ -132,20 +143,24 @@ export function watchPath(keyspace: KeyspaceView, prefix: string, after: string 
 }
 
 /** Reads a key; null if it does not exist. */
-export async function readKey(source: Source, key: string): Promise<Item | null> {
-  const listed = async (): Promise<Item | null> =>
-    (await scan(source, `start=${encoded(key)}&end=${encoded(key)}%00`)).items[0] ?? null;
-  if (isDotSegment(key)) return await listed();
-  const path = `${baseOf(source.keyspace)}/kv/${encoded(key)}${source.isLocal ? '?consistency=one' : ''}`;
-  try {
-    return itemOf(await request<ItemJson>('GET', path));
-  } catch (error) {
-    const { code } = toProblem(error);
-    if (code === 'key_not_found') return null;
-    if (code !== 'wrong_type') throw error;
-    // A listing shows the metadata of a collection.
-    return await listed();
+export async function readKey(
+  { isLocal, keyspace }: Pick<Source, 'isLocal' | 'keyspace'>,
+  key: string,
+): Promise<Item | null> {
+  const level = isLocal ? '?consistency=one' : '';
+  // Only a GET returns siblings. It fails on a collection, which a keyspace with siblings cannot hold.
+  if (keyspace.siblings && !isDotSegment(key)) {
+    try {
+      return itemOf(await request<ItemJson>('GET', `${baseOf(keyspace)}/kv/${encoded(key)}${level}`));
+    } catch (error) {
+      if (toProblem(error).code === 'key_not_found') return null;
+      throw error;
+    }
   }
+  const body = { keys: [{ key_base64: toBase64(unescape(key)) }] };
+  type Entries = { readonly entries: readonly [ItemJson & { readonly found: boolean }] };
+  const [entry] = (await request<Entries>('POST', `${baseOf(keyspace)}/kv/mget${level}`, { body })).entries;
+  return entry.found ? itemOf(entry) : null;
 }
 
 interface FieldJson extends ValueJson {
@@ -190,7 +205,7 @@ export async function listElements(source: Source, key: string, cursor: string |
   const path = `${baseOf(source.keyspace)}/kv/${encoded(key)}/elements?${query}`;
   const page = await request<{ elements: readonly ElementJson[]; next_cursor: string | null }>('GET', path);
   const rows = page.elements.map((json) => {
-    const label = json.index ?? json.score ?? json.id;
+    const label = json.index ?? (typeof json.score === 'number' ? formatShortest(json.score) : json.score) ?? json.id;
     return {
       label: label === undefined ? null : String(label),
       strings: stringsOf(json),
@@ -204,15 +219,15 @@ function unaddressable(): Problem {
   return new Problem(0, 'unsupported_operation', 'A browser cannot address this key: use the CLI');
 }
 
-/** A put, or with null a delete. */
-export type Change = { readonly value: Uint8Array; readonly ttlMs: number | null } | null;
+/** A put, or with null a delete. A `ttlMs` of null means no expiry. */
+export type Change = { readonly value: Uint8Array; readonly ttlMs: number | 'unchanged' | null } | null;
 
 /** The key has changed since it was read, so nothing was written. */
 export class Conflict extends Error {
-  /** The key's present state; null if it does not exist. */
-  readonly current: Item | null;
+  /** The key's present state; null if it does not exist, and undefined if it cannot be read. */
+  readonly current: Item | null | undefined;
 
-  constructor(current: Item | null) {
+  constructor(current: Item | null | undefined) {
     super('The key has changed');
     this.current = current;
   }
@@ -220,24 +235,37 @@ export class Conflict extends Error {
 
 /** Changes a key if it is still in the state `base`, where null means absent. Rejects with a Conflict or a Problem. */
 export async function changeKey(keyspace: KeyspaceView, key: string, base: Item | null, change: Change): Promise<void> {
-  const put = change && {
-    value_base64: toBase64(change.value),
-    ...(change.ttlMs !== null && { ttl_ms: change.ttlMs }),
-  };
   const read = (): Promise<Item | null> => readKey({ keyspace, isLocal: false }, key);
   if (hasLeader(keyspace)) {
-    const named = { key_base64: toBase64(unescape(key)) };
-    const operations = [{ op: put === null ? 'delete' : 'put', ...named, ...put }];
-    // oxlint-disable-next-line unicorn/no-thenable -- `then` is a member of the transaction's JSON.
-    const body = { if: [{ ...named, revision: base?.revision ?? 0 }], then: operations };
-    const { succeeded } = await request<{ succeeded: boolean }>('POST', `${baseOf(keyspace)}/txn`, { body });
-    if (!succeeded) throw new Conflict(await read());
+    const name = toBase64(unescape(key));
+    const body = { if: [{ key_base64: name, revision: base?.revision ?? 0 }], command: commandOf(name, change) };
+    const { succeeded } = await request<{ succeeded: boolean }>('POST', `${baseOf(keyspace)}/commands`, { body });
+    // The write was refused, whatever happens to this read.
+    if (!succeeded) throw new Conflict(await read().catch(() => undefined));
     return;
   }
   if (isDotSegment(key)) throw unaddressable();
   // Without a leader there is no atomic comparison. This check finds only the writes that have reached this replica.
   const current = await read();
   if (!isSameItem(current, base)) throw new Conflict(current);
-  const body = { ...put, ...(typeof base?.context === 'string' && { context: base.context }) };
-  await request(put === null ? 'DELETE' : 'PUT', `${baseOf(keyspace)}/kv/${encoded(key)}`, { body });
+  const ttlMs = change?.ttlMs === 'unchanged' ? timeLeftMs(current) : (change?.ttlMs ?? null);
+  const body = {
+    ...(change !== null && { value_base64: toBase64(change.value) }),
+    ...(ttlMs !== null && { ttl_ms: ttlMs }),
+    ...(typeof base?.context === 'string' && { context: base.context }),
+  };
+  await request(change === null ? 'DELETE' : 'PUT', `${baseOf(keyspace)}/kv/${encoded(key)}`, { body });
+}
+
+function commandOf(keyBase64: string, change: Change): readonly unknown[] {
+  const key = { base64: keyBase64 };
+  if (change === null) return ['DEL', key];
+  const { ttlMs, value } = change;
+  const expiry = ttlMs === null ? [] : ttlMs === 'unchanged' ? ['KEEPTTL'] : ['PX', ttlMs];
+  return ['SET', key, { base64: toBase64(value) }, ...expiry];
+}
+
+function timeLeftMs(item: Item | null): number | null {
+  const expiresAtMs = item?.expiresAtMs ?? null;
+  return expiresAtMs === null ? null : Math.max(1, expiresAtMs - clusterNowMs());
 }
