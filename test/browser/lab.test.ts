@@ -1,9 +1,10 @@
 import { readFileSync } from 'node:fs';
 import type { Locator, Page } from 'playwright-core';
 import t, { type Test } from 'tap';
-import type { ClusterDocument, RunDocument, SavedTimeline } from '../../src/lab/live/documents.js';
+import type { ClusterDocument, LabDocument, RunDocument, SavedTimeline } from '../../src/lab/live/documents.js';
 import { accessibilityProblems, launchBrowser, NARROW, openPage, overflows } from '../fixtures/browser.js';
 import { RunningLab, threeReplicas } from '../fixtures/lab.js';
+import { until } from '../fixtures/until.js';
 
 function button(within: Page | Locator, name: string | RegExp): Locator {
   return within.getByRole('button', { name, exact: true });
@@ -111,6 +112,56 @@ async function provesAnomalies(t: Test, page: Page): Promise<void> {
   await button(page, 'Save').and(page.locator('[aria-disabled=true]')).waitFor();
 }
 
+/** The saved timeline has the faults that were in force before it, and outlasts a stopped replay. */
+async function keepsTheRecording(t: Test, page: Page, lab: RunningLab): Promise<void> {
+  const saved = (): Promise<SavedTimeline> => lab.remote.request('timeline');
+  await lab.untilHealthy();
+  await lab.apply('pause n3');
+  await press(page, 'Clear');
+  await lab.until('recorded', (count) => count === 0);
+  await lab.apply('resume n3');
+  await lab.until('recorded', (count) => count === 1);
+  const { faults, setup } = await saved();
+  t.equal(setup.at(-1), 'pause n3');
+  const timeline = { setup, faults: [...faults, { at_ms: 3_600_000, fault: 'kill n1' }] };
+  const { id } = await lab.remote.request<RunDocument>('run', { timeline });
+  await lab.until('run', (run) => run?.id === id && run.steps[0]?.observations[0]?.text === '$ resume n3');
+  await press(page, 'Stop');
+  await lab.until('run', (run) => run?.state === 'stopped');
+  t.strictSame(await saved(), timeline);
+  await press(page, 'Clear');
+}
+
+/** The leader logs the change unless it has missed its followers already, so the page may rightly say either. */
+async function changesTheQuorumUnconfirmed(t: Test, page: Page, lab: RunningLab): Promise<void> {
+  await lab.untilHealthy();
+  await lab.apply('lead n1 semisync');
+  await lab.apply('pause n2,n3');
+  await page.getByLabel('Write quorum of semisync').selectOption('2');
+  const message = await page.getByRole('alert').innerText();
+  const [first] = (await lab.remote.request<LabDocument>('state')).cluster.replicas;
+  const isLogged = async (): Promise<boolean> => {
+    const answer = await fetch(`${first?.http}/admin/quorum?keyspace=lab-semisync`);
+    return ((await answer.json()) as { write_quorum: number }).write_quorum === 2;
+  };
+  t.equal(message.startsWith('The outcome is unknown'), await isLogged(), message);
+  await button(page, 'Dismiss').click();
+  await lab.apply('repair');
+  await lab.untilHealthy();
+  const listed = card(page, 'Timeline').getByRole('listitem').getByText('quorum 2');
+  await until('the change is listed or rolled back', async () => (await listed.count()) > 0 || !(await isLogged()));
+  await lab.apply('quorum 1');
+}
+
+async function repairsDamage(page: Page, lab: RunningLab): Promise<void> {
+  await lab.untilHealthy();
+  await lab.apply('corrupt n2');
+  await lab.apply('corrupt n2');
+  await page.getByText('The data of n2 is lost or damaged').waitFor();
+  await card(page, 'Timeline').getByText('n2 has replaced its damaged data').waitFor();
+  await page.getByText('Break something').waitFor();
+}
+
 async function runsScenarios(t: Test, page: Page, lab: RunningLab): Promise<void> {
   t.ok(await button(page, /^A region is lost This scenario needs the regions/).isDisabled());
   await button(page, /^A causal read waits/).focus();
@@ -137,6 +188,9 @@ async function runsScenarios(t: Test, page: Page, lab: RunningLab): Promise<void
   await upload('{');
   await page.getByText('saved.json is not a saved timeline').waitFor();
   await button(page, 'Dismiss').click();
+  await upload('{"name":"kvorum"}');
+  await page.getByText('The file is not a saved timeline').waitFor();
+  await button(page, 'Dismiss').click();
   await upload(JSON.stringify({ faults: [{ at_ms: 0, fault: 'resume n1' }] }));
   await page.getByText('Unexpected: n1 is not paused').waitFor();
   await upload(JSON.stringify({ faults: [{ at_ms: 3_600_000, fault: 'kill all' }] }));
@@ -152,6 +206,9 @@ t.test('the page of the lab', async (t) => {
   await killsTheLeader(t, page, lab);
   await injectsEachFault(page, lab);
   await provesAnomalies(t, page);
+  await keepsTheRecording(t, page, lab);
+  await changesTheQuorumUnconfirmed(t, page, lab);
+  await repairsDamage(page, lab);
   await runsScenarios(t, page, lab);
 
   // The other views come from n1, until it is gone.
@@ -162,6 +219,20 @@ t.test('the page of the lab', async (t) => {
   await page.getByRole('link', { name: 'Lab' }).click();
   await press(page, 'Restart');
   await card(page, 'Timeline').getByText('n1 is rebuilt from its peers, and votes again').waitFor();
+  await lab.apply('wipe n1,n2');
+  await press(page, 'Repair');
+  await page
+    .getByRole('list', { name: 'Other faults' })
+    .getByText(/n1: .* only Reset helps$/)
+    .waitFor();
+  t.notMatch(
+    await page
+      .getByRole('row', { name: /^n1 eu/ })
+      .getByRole('cell')
+      .last()
+      .innerText(),
+    /leader/,
+  );
   await press(page, 'Reset');
   await lab.until('cluster', ({ replicas }) => replicas[0]?.id === 'n1');
 

@@ -4,7 +4,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { assertDefined } from '../../base/assert.js';
 import { parseGroupId } from '../../base/brand.js';
 import { systemClock } from '../../base/clock.js';
-import { KvorumError } from '../../base/errors/error.js';
+import { KvorumError, toKvorumError } from '../../base/errors/error.js';
 import type { ReplicaConfig, Topology } from '../../config/topology.js';
 import {
   ORDERED_ENGINES,
@@ -16,7 +16,7 @@ import {
   type RoleDocument,
   type TimelineEntry,
 } from './documents.js';
-import { flipBit, repairProgress, type DiskFault } from './disk-faults.js';
+import { flipBit, repairProgress, UNNOTICED, type DiskFault } from './disk-faults.js';
 import type { Fault, Names } from './faults.js';
 import { HEALTHY_LINK, type LinkFaults } from './network.js';
 import { ReplicaProcess, type Conditions } from './replica-process.js';
@@ -63,6 +63,8 @@ export class LabCluster {
   #applied: Promise<unknown> = Promise.resolve();
   #startNumber = Math.floor(systemClock.wallMs()) * 1000;
   #writeQuorum = INITIAL_WRITE_QUORUM;
+  /** The lab's own changes of the write quorum that are in flight. */
+  #quorumChanges = 0;
 
   constructor(options: ClusterOptions) {
     const { topology } = options;
@@ -132,14 +134,19 @@ export class LabCluster {
     };
   }
 
-  /** Reads the write quorum from the semisync leader, since any client can change it. */
-  async refreshWriteQuorum(): Promise<void> {
+  /**
+   * Reads the write quorum from the semisync leader, and resolves to it if it has changed: by another client, or by a
+   * change of unknown outcome. Otherwise resolves to null.
+   */
+  async refreshWriteQuorum(): Promise<number | null> {
     const leader = this.#leader('semisync');
-    if (leader === null) return;
+    if (leader === null || this.#quorumChanges > 0) return null;
     const before = this.#writeQuorum;
     const path = `/admin/quorum?keyspace=${keyspaceName('semisync')}`;
     const found = (await this.send(leader.name, { method: 'GET', path })).body['write_quorum'];
-    if (typeof found === 'number' && this.#writeQuorum === before) this.#writeQuorum = found;
+    if (typeof found !== 'number' || found === before) return null;
+    if (this.#writeQuorum !== before || this.#quorumChanges > 0 || this.#closing.signal.aborted) return null;
+    return (this.#writeQuorum = found);
   }
 
   async #inject(fault: Exclude<Fault, { verb: 'lead' | 'quorum' }>): Promise<void> {
@@ -158,8 +165,7 @@ export class LabCluster {
         await Promise.all(fault.replicas.map((name) => this.#wipe(this.#slot(name))));
         return;
       case 'corrupt':
-        for (const name of fault.replicas) await this.#corrupt(this.#slot(name));
-        return;
+        return this.#corrupt(fault.replicas);
       case 'restart':
         for (const name of fault.replicas) await this.#restart(this.#slot(name));
         return;
@@ -254,12 +260,18 @@ export class LabCluster {
     await rm(join(this.#topology.dataDir, slot.config.id), { recursive: true, force: true });
   }
 
-  async #corrupt(slot: Slot): Promise<void> {
-    await slot.process?.checkpoint();
-    const fault = await flipBit(join(this.#topology.dataDir, slot.config.id));
-    if (fault === null)
-      throw new KvorumError('bad_request', `${slot.name} has no table of ${keyspaceName('raft')} yet`);
-    void this.#followRepair(slot, fault);
+  /** Damages those of the named replicas that have a table. Throws bad_request if none has. */
+  async #corrupt(names: Names): Promise<void> {
+    let isDamaged = false;
+    for (const slot of names.map((name) => this.#slot(name))) {
+      await slot.process?.checkpoint();
+      const fault = await flipBit(join(this.#topology.dataDir, slot.config.id), slot.diskFault);
+      if (fault !== null && fault !== slot.diskFault) void this.#followRepair(slot, fault);
+      isDamaged ||= fault !== null;
+    }
+    if (isDamaged) return;
+    const subject = `${names.join(', ')} ${names.length === 1 ? 'has' : 'have'}`;
+    throw new KvorumError('bad_request', `${subject} no table of ${keyspaceName('raft')} yet`);
   }
 
   async #restart(slot: Slot): Promise<void> {
@@ -273,10 +285,14 @@ export class LabCluster {
   async #followRepair(slot: Slot, fault: DiskFault): Promise<void> {
     slot.diskFault = fault;
     const isCurrent = (): boolean => slot.diskFault === fault && !this.#closing.signal.aborted;
+    let begunMs = performance.now();
     for (; isCurrent(); await sleep(REPAIR_POLL_MS, undefined, { ref: false })) {
       const { process } = slot;
-      if (process?.isListening !== true || process.isPaused) continue;
-      const progress = repairProgress(fault, await this.send(slot.name, { method: 'GET', path: '/status' }));
+      const isRunning = process?.isListening === true && !process.isPaused;
+      if (!isRunning || slot.detail === UNNOTICED) begunMs = performance.now();
+      if (!isRunning) continue;
+      const reply = await this.send(slot.name, { method: 'GET', path: '/status' });
+      const progress = repairProgress(fault, reply, performance.now() - begunMs);
       if (!isCurrent() || slot.process !== process) continue;
       slot.detail = progress;
       if (progress !== null) continue;
@@ -290,15 +306,22 @@ export class LabCluster {
   async #lead(name: string, only: OrderedEngine | null): Promise<void> {
     const slot = this.#slot(name);
     if (stateOf(slot) !== 'running') throw new KvorumError('bad_request', `${name} is not running`);
+    let done = '';
     for (const engine of only === null ? ORDERED_ENGINES : [only]) {
       const body = { keyspace: keyspaceName(engine), target: slot.config.id };
       const transfer = async (): Promise<void> => {
         if (this.#leader(engine) === slot) return;
         bodyOf(await this.#askLeader(engine, { method: 'POST', path: '/admin/transfer-leader', body }));
         if (this.#leader(engine) !== slot)
-          throw new KvorumError('transfer_failed', `${name} does not lead ${engine} yet`);
+          throw new KvorumError('outcome_unknown', `${name} has not confirmed that it leads ${engine}`);
       };
-      await retry(transfer, OPERATION_MS, this.#closing.signal);
+      try {
+        await retry(transfer, OPERATION_MS, this.#closing.signal);
+      } catch (cause) {
+        const { code, message } = toKvorumError(cause);
+        throw new KvorumError(code, done + message, { cause });
+      }
+      done = `${name} leads ${engine} now. The other transfer has failed: `;
     }
   }
 
@@ -306,8 +329,13 @@ export class LabCluster {
     const body = { keyspace: keyspaceName('semisync'), write_quorum: followers };
     const change = async (): Promise<unknown> =>
       bodyOf(await this.#askLeader('semisync', { method: 'POST', path: '/admin/quorum', body }));
-    await retry(change, OPERATION_MS, this.#closing.signal);
-    this.#writeQuorum = followers;
+    this.#quorumChanges++;
+    try {
+      await retry(change, OPERATION_MS, this.#closing.signal);
+      this.#writeQuorum = followers;
+    } finally {
+      this.#quorumChanges--;
+    }
   }
 
   #askLeader(engine: OrderedEngine, request: LabRequest): Promise<Reply> {

@@ -139,7 +139,7 @@ export interface AvailabilityDocument {
 }
 
 export interface SavedTimeline {
-  /** The faults that restore the leaders and the write quorum from before the first fault. */
+  /** The faults that restore the leaders, the write quorum and the faults in force from before the first fault. */
   readonly setup: readonly string[];
   readonly faults: readonly { readonly at_ms: number; readonly fault: string }[];
 }
@@ -180,6 +180,8 @@ export interface LabDocument {
   readonly engines: readonly EngineDocument[];
   readonly availability: AvailabilityDocument;
   readonly timeline: readonly TimelineEntry[];
+  /** The number of faults that can be saved and replayed. */
+  readonly recorded: number;
   readonly scenarios: readonly ScenarioSummary[];
   readonly run: RunDocument | null;
 }

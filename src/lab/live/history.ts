@@ -172,7 +172,14 @@ function explainRead(
     return { anomaly: 'lost update', sentences };
   }
   const before = `${number(newer)} had already ${newer.kind === 'put' ? 'written' : 'read'} ${newerValue}`;
-  return { anomaly: 'stale read', sentences: [`${result}, although ${before}.`, conclusion] };
+  // Two reads that differ contradict each other only if the write of the second value cannot lie between them.
+  const ended = shown.filter(
+    (each) => each.kind === 'put' && each.outcome === 'ok' && (each.return ?? Infinity) < newer.call,
+  );
+  const isSettled = newer.kind === 'get' && ended.some((each) => each.value === value);
+  const writes = `The ${ended.length === 1 ? 'write' : 'writes'} ${ended.map(number).join(' and ')}`;
+  const why = isSettled ? [`${writes} had ended before ${number(newer)} began, so the key could not change back.`] : [];
+  return { anomaly: 'stale read', sentences: [`${result}, although ${before}.`, ...why, conclusion] };
 }
 
 /** The proof that two replicas differ, from the local reads of one key at all replicas; null if they agree. */

@@ -21,7 +21,7 @@ import { Load } from './load.js';
 import type { Send } from './requests.js';
 import { Rounds } from './rounds.js';
 import { checkScenario, ScenarioRun, type Stage } from './scenario-run.js';
-import { ShippedScenarios, type Scenario } from './scenario.js';
+import { replayOf, ShippedScenarios, type Scenario } from './scenario.js';
 import { SAMPLE_MS, Timeline } from './timeline.js';
 import { keyspaceName, labTopology, PortAllocator } from './topology.js';
 
@@ -103,23 +103,29 @@ export class Lab implements Stage {
       clients: load.document(cluster.replicas),
       ...rounds.document(),
     }));
-    const { availability, entries: timeline } = this.#timeline;
+    const { availability, entries: timeline, recorded } = this.#timeline;
     const run = this.#run?.document() ?? null;
-    return { cluster, engines, availability, timeline, scenarios: this.scenarios.summaries, run };
+    return { cluster, engines, availability, timeline, recorded, scenarios: this.scenarios.summaries, run };
   }
 
-  async apply(text: string): Promise<string> {
+  async apply(text: string, isReplayed = false): Promise<string> {
     await this.#renewed;
     const before = this.cluster();
     const fault = parseFault(text, { replicas: before.replicas, leader: before.leaders.raft });
     const atMs = this.clock.nowMs();
     await this.#cluster.apply(fault);
     const applied = formatFault(fault);
-    this.#timeline.addFault(applied, atMs, before);
+    if (isReplayed) this.#timeline.addReplayedFault(applied, atMs);
+    else this.#timeline.addFault(applied, atMs, before);
     return applied;
   }
 
   clear(): void {
+    this.#timeline.load({ setup: [], faults: [] });
+    this.#clearResults();
+  }
+
+  #clearResults(): void {
     if (this.#run?.isActive === false) this.#run = null;
     this.#timeline.clear();
     for (const { rounds } of this.#engines) rounds.clear();
@@ -130,13 +136,26 @@ export class Lab implements Stage {
   }
 
   /** Begins a scenario. Throws `busy` while another one runs. */
-  run(scenario: Scenario, readingMs: number): RunDocument {
+  run(scenario: Scenario, readingMs: number, stage: Stage = this): RunDocument {
     if (this.#run?.isActive === true) {
       throw new KvorumError('busy', `"${this.#run.document().title}" is still running: wait for it, or stop it`);
     }
     checkScenario(scenario, this.cluster());
-    this.#run = new ScenarioRun(++this.#runs, scenario, this, readingMs);
+    this.#run = new ScenarioRun(++this.#runs, scenario, stage, readingMs);
     return this.#run.document();
+  }
+
+  /** Begins a replay. The whole timeline becomes the recording at once, so that a stop loses none of its faults. */
+  replay(timeline: SavedTimeline): RunDocument {
+    const run = this.run(replayOf(timeline), 0, {
+      clock: this.clock,
+      send: this.send,
+      cluster: () => this.cluster(),
+      apply: (fault) => this.apply(fault, true),
+      clear: () => this.#clearResults(),
+    });
+    this.#timeline.load(timeline);
+    return run;
   }
 
   /** Stops the running scenario. Its faults stay in force. */
@@ -196,6 +215,12 @@ export class Lab implements Stage {
   #audit(): void {
     const cluster = this.cluster();
     for (const { rounds } of this.#engines) void rounds.audit(cluster);
-    void this.#cluster.refreshWriteQuorum();
+    void this.#listWriteQuorum(cluster);
+  }
+
+  /** Lists a change of the write quorum that the lab has not confirmed itself. */
+  async #listWriteQuorum(before: ClusterDocument): Promise<void> {
+    const followers = await this.#cluster.refreshWriteQuorum();
+    if (followers !== null) this.#timeline.addFault(`quorum ${followers}`, this.clock.nowMs(), before);
   }
 }

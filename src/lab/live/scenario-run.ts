@@ -74,9 +74,13 @@ export class ScenarioRun {
   readonly #clients = new Map<string, RecordingClient>();
   /** The context of the siblings that a client has last read, by client and key. */
   readonly #contexts = new Map<string, string>();
+  /** The median latency of each `put`, by key. */
+  readonly #latenciesMs = new Map<string, number>();
   #state: RunDocument['state'] = 'preparing';
   #error: string | null = null;
   #startMs = 0;
+  /** The time of the latest fault. */
+  #faultMs = performance.now();
 
   /** `readingMs` is the pause between the announcement of a step and its actions. */
   constructor(id: number, scenario: Scenario, stage: Stage, readingMs: number) {
@@ -172,6 +176,7 @@ export class ScenarioRun {
     if ('verdict' in action) return this.#verdict(action);
     const waitMs = this.#startMs + (action.at_ms ?? 0) - performance.now();
     await sleep(Math.max(0, waitMs), undefined, { signal: this.#stopping.signal });
+    this.#faultMs = performance.now();
     // A transfer or a quorum change needs the cluster's cooperation, which may take an election.
     const apply = (): Promise<string> => this.#stage.apply(action.do);
     return `$ ${await (/^\s*(lead|quorum)\b/.test(action.do) ? this.#eventually(apply) : apply())}`;
@@ -185,7 +190,13 @@ export class ScenarioRun {
     };
     const what = times === undefined ? `${action.put} = ${quote(value)}` : `${times} keys`;
     const result = await this.#request(action, action.put, put, () => undefined);
-    return `${action.in}: ${by} writes ${what}${action.by === undefined ? '' : ` at ${at}`}: ${result}`;
+    const text = `${action.in}: ${by} writes ${what}${action.by === undefined ? '' : ` at ${at}`}: ${result}`;
+    if (action.slower_than === undefined) return text;
+    const otherMs = this.#latenciesMs.get(action.slower_than);
+    if (otherMs === undefined) throw unexpected(`No earlier put has written ${action.slower_than}`);
+    const other = `than the ${duration(otherMs)} of ${action.slower_than}`;
+    if ((this.#latenciesMs.get(action.put) ?? 0) > otherMs) return `${text}, more ${other}`;
+    throw unexpected(`${text}, no more ${other}`);
   }
 
   async #count({ at, by, count: name, in: keyspace, times = 1 }: CountAction): Promise<string> {
@@ -246,11 +257,12 @@ export class ScenarioRun {
    * outcome.
    */
   async #request(
-    { at, fails, in: keyspace, times }: PutAction | GetAction,
+    action: PutAction | GetAction,
     name: string,
     send: (key: string) => Promise<Attempt>,
     judge: (attempt: Attempt) => void,
   ): Promise<string> {
+    const { at, fails, in: keyspace, times } = action;
     if (fails === true) {
       const { error, operation } = await send(this.#key(name));
       if (error === null) throw unexpected(`${keyspace}: ${at} answered the request for ${name}, which was to fail`);
@@ -268,6 +280,7 @@ export class ScenarioRun {
       latenciesMs.push(performance.now() - startMs);
     }
     const medianMs = latenciesMs.sort((one, other) => one - other)[latenciesMs.length >> 1] ?? 0;
+    if ('put' in action) this.#latenciesMs.set(name, medianMs);
     return `acknowledged ${times === undefined ? 'after' : 'with a median latency of'} ${duration(medianMs)}`;
   }
 
@@ -302,12 +315,11 @@ export class ScenarioRun {
   }
 
   async #awaitRepair(replica: string): Promise<string> {
-    const startMs = performance.now();
     await this.#eventually(() => {
       const { detail, state } = this.#stage.cluster().replicas.find(({ name }) => name === replica) ?? {};
       if (state !== 'running' || detail !== null) throw unexpected(`${replica} is not repaired: ${detail ?? state}`);
     });
-    return `${replica} is whole after ${duration(performance.now() - startMs)}`;
+    return `${replica} is whole ${duration(performance.now() - this.#faultMs)} after the last fault`;
   }
 
   async #awaitLeader({ leader: engine, not = [] }: Extract<Action, { leader: unknown }>): Promise<string> {

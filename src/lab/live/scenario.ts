@@ -40,6 +40,8 @@ interface RequestAction {
 export interface PutAction extends RequestAction {
   readonly put: string;
   readonly value: string;
+  /** The key of an earlier `put`, whose median latency this one must exceed. */
+  readonly slower_than?: string;
 }
 
 export interface GetAction extends RequestAction {
@@ -89,7 +91,7 @@ function list(items: object, maxItems: number, minItems = 0): object {
 /** The schema of each action, by the member that names it. */
 const ACTIONS = {
   do: object({ do: TEXT, at_ms: AT_MS }),
-  put: object({ put: WORD, value: WORD, ...REQUEST }, 'value', 'in', 'at'),
+  put: object({ put: WORD, value: WORD, slower_than: WORD, ...REQUEST }, 'value', 'in', 'at'),
   get: object(
     { get: WORD, returns: { anyOf: [WORD, { type: 'null' }, list(WORD, 10)] }, meanwhile: TEXT, ...REQUEST },
     'in',
@@ -125,7 +127,7 @@ const SCENARIO = object(
 
 const TIMELINE = object(
   {
-    setup: list(TEXT, ACTIONS_MAX),
+    setup: list(TEXT, SAVED_FAULTS_MAX),
     faults: list(object({ at_ms: AT_MS, fault: TEXT }, 'at_ms', 'fault'), SAVED_FAULTS_MAX, 1),
   },
   'faults',
@@ -161,10 +163,17 @@ export async function scenarioOf(value: unknown): Promise<Scenario> {
   );
 }
 
-/** Validates a saved timeline, and converts it to the scenario that replays it. Throws bad_request. */
-export async function replayOf(value: unknown): Promise<Scenario> {
-  await validate(TIMELINE, value, 'timeline');
-  const { faults, setup = [] } = value as Partial<SavedTimeline> & Pick<SavedTimeline, 'faults'>;
+/** Validates a parsed timeline file. Throws bad_request. */
+export async function timelineOf(value: unknown): Promise<SavedTimeline> {
+  const { faults, setup = [] } = (value ?? {}) as Partial<SavedTimeline>;
+  if (faults === undefined)
+    throw new KvorumError('bad_request', 'The file is not a saved timeline. Save, or kvorum lab save, writes one');
+  await validate(TIMELINE, value, 'The saved timeline is damaged: timeline');
+  return { setup, faults };
+}
+
+/** The scenario that replays a timeline. */
+export function replayOf({ faults, setup }: SavedTimeline): Scenario {
   const actions = faults.map(({ at_ms, fault }) => ({ do: fault, at_ms }));
   const expect = 'The saved faults recur at their original intervals. Elections may have other winners.';
   return { title: 'Replay of a timeline', setup, steps: [{ expect, actions }] };

@@ -8,7 +8,7 @@ import { systemScheduler } from '../../base/scheduler.js';
 import { Gateway } from './gateway.js';
 import { Lab, type LabOptions } from './lab.js';
 import type { JsonObject } from './requests.js';
-import { replayOf, scenarioOf } from './scenario.js';
+import { scenarioOf, timelineOf } from './scenario.js';
 import { SAMPLE_MS } from './timeline.js';
 import { LOOPBACK } from './topology.js';
 
@@ -48,7 +48,7 @@ async function run(lab: Lab, body: JsonObject): Promise<unknown> {
   if (typeof readingMs !== 'number' || readingMs < 0 || readingMs > READING_MS_MAX) {
     throw new KvorumError('bad_request', `"reading_ms" is a number from 0 to ${READING_MS_MAX}`);
   }
-  if (timeline !== undefined) return lab.run(await replayOf(timeline), 0);
+  if (timeline !== undefined) return lab.replay(await timelineOf(timeline));
   return lab.run(
     await (scenario === undefined ? lab.scenarios.named(textOf(body, 'name')) : scenarioOf(scenario)),
     readingMs,

@@ -1,15 +1,15 @@
 /** The page's connection to the lab: its event stream and its commands. */
 import type { LabDocument } from '../../lab/live/documents.js';
-import { request, toProblem } from '../shell/http.js';
+import { isUnknown, request, toProblem } from '../shell/http.js';
 import { Store } from '../shell/store.js';
 
-const MEMBERS = ['cluster', 'engines', 'availability', 'timeline', 'scenarios', 'run'] as const;
+const MEMBERS = ['cluster', 'engines', 'availability', 'timeline', 'recorded', 'scenarios', 'run'] as const;
 
 /** The lab's latest state; null until every member has arrived. */
 export const lab = new Store<LabDocument | null>(null);
 export const isConnected = new Store(true);
-/** The reason why the latest command failed. */
-export const refusal = new Store<string | null>(null);
+/** The reason why the latest command failed, and whether it may have taken effect nevertheless. */
+export const refusal = new Store<{ readonly message: string; readonly isUnknown: boolean } | null>(null);
 
 export function followLab(): void {
   const source = new EventSource('lab/events');
@@ -35,8 +35,9 @@ export async function command(name: string, body: object = {}): Promise<boolean>
     await request('POST', `lab/${name}`, { body });
     return true;
   } catch (error) {
-    const { message, status } = toProblem(error);
-    refusal.value = status === 0 ? 'The lab does not answer' : message;
+    const problem = toProblem(error);
+    const message = problem.status === 0 ? 'The lab does not answer' : problem.message;
+    refusal.value = { message, isUnknown: isUnknown(problem) };
     return false;
   }
 }

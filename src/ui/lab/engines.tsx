@@ -1,5 +1,6 @@
 /** The four engines side by side: which replicas answer, how fast, and the checkers' verdicts. */
 import type { JSX } from 'preact';
+import { hasLeader } from '../../base/engines.js';
 import {
   PROPERTIES,
   type AnswerDocument,
@@ -75,7 +76,7 @@ export function EnginesCard({ cluster, engines, onProof, proof }: EnginesProps):
                 {name} {region !== null && <span class="hint">{region}</span>}
               </th>
               {engines.map(({ clients, engine }) => (
-                <td key={engine}>{clients[at] !== undefined && <Answers client={clients[at]} />}</td>
+                <td key={engine}>{clients[at] !== undefined && <Answers client={clients[at]} engine={engine} />}</td>
               ))}
             </tr>
           ))}
@@ -124,32 +125,48 @@ function toneOf({ state }: AnswerDocument): Tone {
   ];
 }
 
-function failureOf({ code, state }: AnswerDocument): string {
+function failureOf({ code, state }: AnswerDocument, engine: Engine): string {
   if (code === null) return state === 'idle' ? UNKNOWN : state;
+  // A replica that has not opened its keyspaces yet gives this code for all of them.
+  if (code === 'no_leader' && !hasLeader({ engine })) return 'not ready';
   return ERRORS[code] ?? code.replaceAll('_', ' ');
 }
 
 /** A client's write and read. If neither succeeds, one field gives the reason. */
-function Answers({ client: { read, write } }: { readonly client: ClientDocument }): JSX.Element {
+function Answers({
+  client: { read, write },
+  engine,
+}: {
+  readonly client: ClientDocument;
+  readonly engine: Engine;
+}): JSX.Element {
   if (write.state !== 'ok' && read.state !== 'ok') {
     const shown = write.state === 'idle' ? read : write;
     return (
       <div class="lab-answers">
         <span class={toneOf(shown)} title={shown.code ?? undefined}>
-          <span>{failureOf(shown)}</span>
+          <span>{failureOf(shown, engine)}</span>
         </span>
       </div>
     );
   }
   return (
     <div class="lab-answers">
-      <Answer label="W" answer={write} />
-      <Answer label="R" answer={read} />
+      <Answer label="W" answer={write} engine={engine} />
+      <Answer label="R" answer={read} engine={engine} />
     </div>
   );
 }
 
-function Answer({ answer, label }: { readonly answer: AnswerDocument; readonly label: string }): JSX.Element {
+function Answer({
+  answer,
+  engine,
+  label,
+}: {
+  readonly answer: AnswerDocument;
+  readonly engine: Engine;
+  readonly label: string;
+}): JSX.Element {
   const { latency_ms: latencyMs, state } = answer;
   return (
     <span
@@ -158,7 +175,7 @@ function Answer({ answer, label }: { readonly answer: AnswerDocument; readonly l
     >
       <small>{label}</small>{' '}
       {latencyMs === null ? (
-        <span role="img" aria-label={failureOf(answer)}>
+        <span role="img" aria-label={failureOf(answer, engine)}>
           {state === 'idle' ? UNKNOWN : <Icon name={state === 'waiting' ? 'clock' : 'x'} size={13} />}
         </span>
       ) : (

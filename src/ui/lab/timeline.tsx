@@ -29,11 +29,7 @@ const KINDS: Readonly<Record<TimelineEntry['kind'], readonly [IconName, Tone]>> 
 export function TimelineCard({ state }: { readonly state: LabDocument }): JSX.Element {
   const { timeline } = state;
   return (
-    <Card
-      title="Timeline"
-      actions={<Actions hasFaults={timeline.some(({ kind }) => kind === 'fault')} />}
-      class="lab-timeline"
-    >
+    <Card title="Timeline" actions={<Actions hasFaults={state.recorded > 0} />} class="lab-timeline">
       <Availability state={state} />
       <Scroll label="Events">
         <ol class="lab-events">
@@ -64,7 +60,7 @@ function Actions({ hasFaults }: { readonly hasFaults: boolean }): JSX.Element {
     try {
       await command('run', { timeline: JSON.parse(await chosen.text()) as unknown });
     } catch {
-      refusal.value = `${chosen.name} is not a saved timeline`;
+      refusal.value = { message: `${chosen.name} is not a saved timeline`, isUnknown: false };
     }
     input.value = '';
   };

@@ -3,6 +3,7 @@ import type { JSX } from 'preact';
 import { useState } from 'preact/hooks';
 import type { LabDocument } from '../../lab/live/documents.js';
 import { Loading, Notice, PageHeader } from '../components/parts.js';
+import { formatNames } from '../format.js';
 import { useStore } from '../shell/store.js';
 import { ActionButton } from './action-button.js';
 import { ClusterCard } from './cluster.js';
@@ -23,7 +24,7 @@ export function LabView(): JSX.Element {
           The page continues when <code>kvorum lab</code> runs again.
         </Notice>
       )}
-      {state !== null && <Lab state={state} />}
+      <div class={isLive ? 'lab-state' : 'lab-state outdated'}>{state !== null && <Lab state={state} />}</div>
       {state === null && isLive && <Loading label="Connecting to the lab" isPage />}
       <Refusal />
     </>
@@ -69,6 +70,8 @@ function headlineOf({ cluster: { has_faults: hasFaults, leaders, replicas }, tim
   const fault = timeline.findLast(({ kind }) => kind === 'fault');
   if (!hasFaults) {
     if (replicas.some(({ state }) => state === 'starting')) return 'The replicas are starting…';
+    const unsound = replicas.filter(({ detail }) => detail !== null).map(({ name }) => name);
+    if (unsound.length > 0) return `The data of ${formatNames(unsound)} is lost or damaged, and not repaired yet.`;
     if (leaders.raft === null) return 'The replicas are electing a leader…';
     return `${replicas.length} real replicas under a checked load, with ${leaders.raft} as Raft leader. Break something.`;
   }
@@ -81,11 +84,17 @@ function headlineOf({ cluster: { has_faults: hasFaults, leaders, replicas }, tim
 
 /** The refusal of a command floats above the page, so that it is seen wherever the control was. */
 function Refusal(): JSX.Element | null {
-  const message = useStore(refusal);
-  if (message === null) return null;
+  const failure = useStore(refusal);
+  if (failure === null) return null;
   return (
     <div class="lab-refusal card">
-      <Notice tone="bad" title={message} />
+      {failure.isUnknown ? (
+        <Notice tone="warn" title="The outcome is unknown">
+          {failure.message}. The timeline lists the change if it takes effect.
+        </Notice>
+      ) : (
+        <Notice tone="bad" title={failure.message} />
+      )}
       <button class="button" onClick={() => (refusal.value = null)}>
         Dismiss
       </button>
