@@ -21,7 +21,7 @@ const ROWS = [
   { 'wire/': {}, 'config/': {} },
   { 'transfer/backup/format/': {}, 'tls/': {} },
   { 'storage/': {}, 'transport/': {}, 'cluster/': {} },
-  { 'replica/accounts/': {}, 'replica/disks/': {} },
+  { 'replica/accounts/': {}, 'replica/disks/': {}, 'replica/load/': {} },
   { 'replica/*': {} },
   { 'replica/groups/': { includes: ['replica/disks/group-disks'] } },
   { 'replica/control/': {} },

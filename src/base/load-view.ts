@@ -57,6 +57,8 @@ export interface SlowRequest extends Phases {
 
 export type LoadView = { readonly [C in Cause]: readonly LoadRow<C>[] } & {
   readonly seconds: number;
+  /** The cluster time at the end of the sample. */
+  readonly until_ms: number;
   readonly total: Load;
   readonly replicas: readonly (Load & { readonly replica: string })[];
   /** The replicas whose clients are missing from the sample. */

@@ -13,7 +13,7 @@ export function linkClientOrders(
   timing: Pick<ClientOrdersOptions, 'clock' | 'scheduler' | 'timeoutMs'>,
 ): ClientOrders {
   const { admission, forwarding, peerApi, self } = replica;
-  const local = { self, ...timing, settleRewind: () => replica.system?.rewinds.settle() };
+  const local = { self, ...timing, load: replica.load, settleRewind: () => replica.system?.rewinds.settle() };
   if (peerApi === null || forwarding === null) return new ClientOrders(local);
   const peers: ClientOrdersOptions['peers'] = {
     ids: () => members().flatMap(({ id }) => (id === self ? [] : id)),

@@ -79,6 +79,7 @@ export class NodeRouter implements Router {
   readonly mintLoadId: (() => number) | undefined;
   readonly departure: Replica['departure'];
   readonly health: Replica['health'];
+  readonly load: Replica['load'];
   /** Set once the replica refuses new requests during shutdown. */
   draining = false;
   #idleTimes: IdleTimes | null = null;
@@ -108,6 +109,7 @@ export class NodeRouter implements Router {
     this.self = replica.self;
     this.departure = replica.departure;
     this.health = replica.health;
+    this.load = replica.load;
     this.#topologyReplicas = topology.replicas.map(({ id, region, peer, http, redis }) => ({
       id,
       region,
@@ -207,6 +209,7 @@ export class NodeRouter implements Router {
   close(): void {
     this.#access.close();
     this.clientOrders.close();
+    this.load.close();
   }
 
   /** The error for a full disk or heap. A full heap refuses deletes too, which take memory until the next checkpoint. */

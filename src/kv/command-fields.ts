@@ -29,7 +29,7 @@ export const COMMAND = {
   downtimeMs: 0x70,
 } as const;
 export const REQUEST = { ticket: 0x08, skipped: 0x10, readsAt: 0x18 } as const;
-export const RECEIPT = { ticket: 0x08, offset: 0x10, isLast: 0x18, answers: 0x22 } as const;
+export const RECEIPT = { ticket: 0x08, offset: 0x10, isLast: 0x18, answers: 0x22, executedUs: 0x2a } as const;
 export const CALL = {
   name: 0x0a,
   arguments: 0x12,

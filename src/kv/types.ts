@@ -286,6 +286,8 @@ export interface CommandResult {
   readonly published?: readonly ScriptMessage[];
   /** True if the command's entry has messages, which the group publishes. */
   readonly hasMessages?: true;
+  /** The time for which the command was executed; absent unless the load is being sampled. */
+  readonly executedMs?: number;
   /** Leaderless keyspaces: the position of the command; absent when it changed nothing. */
   readonly dot?: Dot;
   /** The result in each partition, for a command that spans several. `revision` is then the sum of theirs. */
@@ -385,6 +387,8 @@ export interface KvReader {
   readonly expiredFields?: number;
   /** The number of evicted keys, counted like `expiredKeys`. */
   readonly evictedKeys?: number;
+  /** The time for which another replica has run the read's call; absent unless the load is being sampled. */
+  readonly executedMs?: number;
   /** The estimated size of a remote state; set when the request named no key. */
   readonly dataBytes?: number;
   readonly revision: Revision;

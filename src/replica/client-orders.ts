@@ -9,6 +9,7 @@ import { toKvorumError } from '../base/errors/error.js';
 import { PEER_CAPABILITY, peerLacks, peerSupports, type PeerVersions } from '../base/releases.js';
 import type { Scheduler } from '../base/scheduler.js';
 import type { KeyString } from '../kv/types.js';
+import type { LoadMonitor } from './load/monitor.js';
 import { PauseRecord, type PauseOrder, type PauseReport } from './pause-record.js';
 
 /** The `method` of an ApiRequest whose body is an order, as JSON. The body of the response is the order's results. */
@@ -20,11 +21,30 @@ const RECALL_AGAIN_MS = 20;
 /** The longest wait for a peer's pause, which also bounds the delay of a start. */
 const RECALL_MS_MAX = 1000;
 
+/** The time that a peer has for its report after a sample. It is short, so that a frozen replica does not hold up a viewer. */
+const REPORT_MS_MAX = 3000;
+
 /** One condition on a Redis connection. Ids are decimal text, since a client may name any 64-bit number. */
 export type ClientFilter =
   | { readonly by: 'id'; readonly ids: readonly string[] }
   | { readonly by: 'type' | 'addr' | 'laddr' | 'user'; readonly value: string }
   | { readonly by: 'maxage'; readonly seconds: number };
+
+/** What HOTKEYS START asks for. `seconds` is null for a session that lasts until STOP. */
+export interface HotKeysSettings {
+  readonly cpu: boolean;
+  readonly net: boolean;
+  readonly count: number;
+  readonly seconds: number | null;
+  readonly ratio: number;
+  /** The selected hash slots, ascending; empty for all. */
+  readonly slots: readonly number[];
+}
+
+/** A subcommand of HOTKEYS (api/resp/hot-keys.ts). */
+export type HotKeysOrder =
+  | { readonly kind: 'hotkeys'; readonly action: 'start'; readonly settings: HotKeysSettings }
+  | { readonly kind: 'hotkeys'; readonly action: 'stop' | 'get' | 'reset' };
 
 /** The results of `list` are lines of CLIENT LIST, and those of `kill` and `unblock` the ids of the affected connections. */
 export type ClientOrder =
@@ -37,6 +57,7 @@ export type ClientOrder =
     }
   | { readonly kind: 'unblock'; readonly id: string; readonly withError: boolean }
   | PauseOrder
+  | HotKeysOrder
   | { readonly kind: 'configure'; readonly values: readonly (readonly [name: string, value: string | null])[] };
 
 /** The committed pushes of one connection to one key. */
@@ -56,6 +77,15 @@ export type WaiterOrder =
 interface RewindOrder {
   readonly kind: 'rewind';
 }
+
+/** Counts the load for a time. The result is the replica's id with its `Report` (load/tally.ts), as JSON. */
+interface SampleOrder {
+  readonly kind: 'sample';
+  readonly ms: number;
+}
+
+/** An order that is answered when a replica has carried it out. */
+type Order = ClientOrder | RewindOrder | SampleOrder;
 
 /** Asks a peer for its `PauseReport`. With `isMutual` the peer asks back, since only one side may have seen the link fail. */
 interface Recall {
@@ -89,6 +119,7 @@ export interface ClientOrdersOptions {
   readonly scheduler: Scheduler;
   /** The time that a replica has for an order. */
   readonly timeoutMs: number;
+  readonly load: Pick<LoadMonitor, 'sample'>;
   /** Obeys a RewindOrder. */
   readonly settleRewind?: () => Promise<void> | undefined;
   /** Absent without peer links. */
@@ -190,7 +221,7 @@ export class ClientOrders {
   }
 
   /** Carries out the order at this replica, before returning, and at all others. */
-  async runEverywhere(order: ClientOrder | RewindOrder): Promise<OrderOutcome> {
+  async runEverywhere(order: Order): Promise<OrderOutcome> {
     const { peers, self } = this.#options;
     const ids = [self, ...(peers?.ids() ?? [])];
     const answers = await Promise.all(ids.map((id) => (id === self ? this.#complete(order) : this.ask(id, order))));
@@ -206,7 +237,7 @@ export class ClientOrders {
   /** Carries out a peer's order. Resolves to the body of the response, or to the reason why there is none. */
   async serve(from: ReplicaId, body: Uint8Array): Promise<Uint8Array | string> {
     try {
-      const order = parse(body) as ClientOrder | Recall | RewindOrder | WaiterOrder;
+      const order = parse(body) as Order | Recall | WaiterOrder;
       if (order.kind === 'await' || order.kind === 'serve') {
         await this.waiters?.obey(from, order);
         return Buffer.from('[]');
@@ -220,8 +251,13 @@ export class ClientOrders {
   }
 
   /** A pause is complete only when the earlier writes have ended, so that no client changes a key after its OK. */
-  async #complete(order: ClientOrder | RewindOrder): Promise<readonly string[] | string> {
-    const { scheduler, settleRewind, timeoutMs } = this.#options;
+  async #complete(order: Order): Promise<readonly string[] | string> {
+    const { load, scheduler, self, settleRewind, timeoutMs } = this.#options;
+    if (order.kind === 'sample')
+      return await load.sample(order.ms).then(
+        (report) => [JSON.stringify({ replica: self, ...report })],
+        (error: unknown) => toKvorumError(error).message,
+      );
     if (order.kind === 'rewind')
       return await Promise.resolve(settleRewind?.()).then(
         () => [],
@@ -239,14 +275,15 @@ export class ClientOrders {
   }
 
   /** Resolves to the results of the order at one peer, or to the reason why there are none. */
-  async ask(to: ReplicaId, order: ClientOrder | RewindOrder | WaiterOrder): Promise<readonly string[] | string> {
+  async ask(to: ReplicaId, order: Order | WaiterOrder): Promise<readonly string[] | string> {
     const { peers, timeoutMs } = this.#options;
     if (peers === undefined) return DOWN;
     if (peerLacks(peers.versions, to, PEER_CAPABILITY.clientOrders)) return OLDER;
     const isUp = (): boolean => peerSupports(peers.versions, to, PEER_CAPABILITY.clientOrders);
     if (!isUp()) return DOWN;
     if (peers.isStopping(to)) return STOPPING;
-    const answer = await peers.ask(to, Buffer.from(JSON.stringify(order)), 2 * timeoutMs);
+    const waitMs = order.kind === 'sample' ? order.ms + REPORT_MS_MAX : 2 * timeoutMs;
+    const answer = await peers.ask(to, Buffer.from(JSON.stringify(order)), waitMs);
     if (typeof answer !== 'string') return parse(answer) as readonly string[];
     return isUp() ? answer : DOWN;
   }

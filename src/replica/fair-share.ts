@@ -80,6 +80,10 @@ export function beginTurn(clock: FairShareOptions['clock'], queuedMs: number): I
 export class FairShare {
   /** The total duration of slow requests. */
   slowMs = 0;
+  /** The total duration of heavy reads and executed commands. */
+  heavyMs = 0;
+  /** True while results carry their time of execution, for the load monitor of the client's replica. */
+  reportsTimes = false;
   /** True if the commands that leaders have executed here last were heavy. */
   executesHeavy = false;
   readonly #queue = new FairQueue();
@@ -215,6 +219,7 @@ export class FairShare {
   charge(kind: string, elapsedMs: number): void {
     if (elapsedMs <= 0) return;
     const { clock, keepAlive, scheduler } = this.#options;
+    this.heavyMs += elapsedMs;
     this.#queue.charge(kind, elapsedMs);
     if (kind !== EXECUTED) {
       if (this.#readsMs === 0) scheduler.nextTurn(this.#renew);

@@ -8,6 +8,7 @@ import type { PeerLinkStatus } from '../transport/transport.js';
 import type { FeatureLevels } from '../wire/handshake.js';
 import type { ClientOrders } from './client-orders.js';
 import type { Keyspace } from './keyspace.js';
+import type { LoadMonitor } from './load/monitor.js';
 import type { SessionTokens } from './session-tokens.js';
 import type { SystemControl } from './system-control.js';
 import type { FairShare } from './fair-share.js';
@@ -163,6 +164,7 @@ export interface Router {
   onLargeData(): void;
   /** Decides when heavy reads run. */
   readonly share: FairShare;
+  readonly load: LoadMonitor;
   readonly scriptReplica: ScriptReplica;
   links(): readonly PeerLinkStatus[];
   /** This replica's metrics in the Prometheus text format. */

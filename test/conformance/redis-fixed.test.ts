@@ -1,7 +1,7 @@
 import t from 'tap';
 import { createRespServer } from '../../src/api/resp/index.js';
 import { createFakeRouter } from '../fixtures/fake-router-resp.js';
-import { startReferenceRedis, withReportedVersion } from '../fixtures/redis-server.js';
+import { startReferenceRedis, withHotKeysAdvice, withReportedVersion } from '../fixtures/redis-server.js';
 import { stopMonotonicClock } from '../fixtures/resp-session.js';
 import { RawClient } from '../fixtures/resp-wire.js';
 
@@ -95,7 +95,9 @@ async function repliesOf(port: number, commands: readonly string[]): Promise<str
 async function repliesOfRedis(port: number, commands: readonly string[], attempts = 5): Promise<string[]> {
   const replies = await repliesOf(port, commands);
   const hasAged = replies.includes('OBJECT IDLETIME a → :1\r\n');
-  return hasAged && attempts > 1 ? repliesOfRedis(port, commands, attempts - 1) : replies.map(withReportedVersion);
+  return hasAged && attempts > 1
+    ? repliesOfRedis(port, commands, attempts - 1)
+    : replies.map(withReportedVersion).map(withHotKeysAdvice);
 }
 
 t.test('these sequences of commands are answered as by redis-server', async (t) => {

@@ -142,16 +142,19 @@ t.test('COMMAND GETKEYS and GETKEYSANDFLAGS answer what redis-server answers', a
   }
 });
 
-t.test('CLIENT LIST and CLIENT INFO have the fields of redis-server, in its order', async (t) => {
-  const both = await connectBoth(t);
-  if (both === null) return;
-  for (const command of ['LIST', 'INFO']) {
-    const [ours, theirs] = await Promise.all([both.ours, both.theirs].map((redis) => redis.call('CLIENT', command)));
-    t.strictSame(fieldNames(String(ours)), fieldNames(String(theirs)));
-    t.matchStrict(String(ours), new RegExp(` cmd=client\\|${command.toLowerCase()} `));
-    t.matchStrict(String(theirs), new RegExp(` cmd=client\\|${command.toLowerCase()} `));
-  }
-});
+t.test(
+  'CLIENT LIST and CLIENT INFO have the fields of redis-server, in its order, and the totals of Redis 8',
+  async (t) => {
+    const both = await connectBoth(t);
+    if (both === null) return;
+    for (const command of ['LIST', 'INFO']) {
+      const [ours, theirs] = await Promise.all([both.ours, both.theirs].map((redis) => redis.call('CLIENT', command)));
+      t.strictSame(fieldNames(String(ours)), [...fieldNames(String(theirs)), 'tot-net-in', 'tot-net-out', 'tot-cmds']);
+      t.matchStrict(String(ours), new RegExp(` cmd=client\\|${command.toLowerCase()} `));
+      t.matchStrict(String(theirs), new RegExp(` cmd=client\\|${command.toLowerCase()} `));
+    }
+  },
+);
 
 const FOUND_BY = [
   ['GET'], ['MGET', 'b'], ['EXISTS', 'b', 'c'], ['STRLEN'], ['GETRANGE', '0', '1'], ['TTL'], ['PTTL'], ['EXPIRETIME'], ['TYPE'], ['TOUCH'],

@@ -1,6 +1,7 @@
 /** The test files that the gate runs and CI does not: slow tests that guard no everyday change, or whose subject a faster test covers. */
 export const LONG_FILES: readonly string[] = [
   'browser/lab',
+  'browser/load',
   'cli/admin-directory',
   'cli/admit',
   'cli/bench',

@@ -31,6 +31,7 @@ import { ITEM_ROUTES } from './routes/item.js';
 import { KVS_ROUTES } from './routes/kvs.js';
 import { LEADERLESS_ROUTES } from './routes/leaderless.js';
 import { liveRoutes } from './routes/live.js';
+import { loadRoutes } from './routes/load.js';
 import { KEYSPACE_ROUTES } from './routes/keyspaces.js';
 import { MEMBER_ROUTES } from './routes/members.js';
 import { PLACEMENT_ROUTES } from './routes/placement.js';
@@ -142,6 +143,7 @@ function registerAll(app: FastifyInstance, routes: RouteTable, context: ServerCo
     ...WATCH_ROUTES,
     ...STATUS_ROUTES,
     ...liveRoutes(context),
+    ...loadRoutes(context),
     ...HEALTH_ROUTES,
     ...ADMIN_ROUTES,
     ...CERTIFICATE_ROUTES,

@@ -20,6 +20,7 @@ import { percentDecode } from './format/bytes.js';
 import { endRefused, isArriving } from './middleware/closing.js';
 import { compressed, wantsGzip } from './format/coding.js';
 import type { Flush } from '../flush-audit.js';
+import { EXECUTED_HEADER, LoadTrace } from './load-trace.js';
 import { PeerMessage } from './peers/peer-requests.js';
 import type { ServerContext } from './context.js';
 import { accountOf, throttleStream } from './middleware/throttle.js';
@@ -59,6 +60,8 @@ export class Exchange {
   checkRights: () => void = () => undefined;
   /** The acknowledgements of a finished write that named a consistency level. */
   acknowledged: Acknowledged | null = null;
+  /** Null unless the load is being sampled. */
+  trace: LoadTrace | null;
   #query: ReadonlyMap<string, string> | undefined;
   #answered = false;
 
@@ -68,6 +71,7 @@ export class Exchange {
     this.request = request;
     this.router = context.router;
     this.operation = operation;
+    this.trace = this.router.load.isOn ? new LoadTrace(this.router.load) : null;
     pinHiddenClass(this);
   }
 
@@ -171,7 +175,9 @@ export class Exchange {
       // Thousands of pipelined or batch reads can arrive in one turn, so the budget is checked before a response is
       // built.
       const mayBeLarge = this.onlyReads && (this.body !== null || this.#reply.raw.socket === null);
-      if (!mayBeLarge || !this.#refusedOverBudget()) handle();
+      if (mayBeLarge && this.#refusedOverBudget()) return;
+      if (this.trace === null) handle();
+      else this.trace.run(handle);
     } catch (error) {
       if (throwsDamage && isDamage(error)) throw error;
       this.fail(toKvorumError(error));
@@ -330,6 +336,7 @@ export class Exchange {
       this.fail(refusal, ['connection', 'close']);
       return null;
     }
+    if (this.trace !== null) this.trace.waitsByDesign = true;
     const begun = this.#begin([]);
     if (begun === null) return null;
     const { head, response } = begun;
@@ -367,10 +374,24 @@ export class Exchange {
   }
 
   /** Takes over the response and returns its common headers. Null if it was sent already, or the client has gone. */
-  #begin(headers: readonly string[]): { readonly head: string[]; readonly response: ServerResponse } | null {
+  #begin(
+    headers: readonly string[],
+    bodyBytes = 0,
+    status = 200,
+  ): { readonly head: string[]; readonly response: ServerResponse } | null {
     if (this.#answered) return null;
     this.#answered = true;
     this.#reply.hijack();
+    const { body, operation, principal, request, trace } = this;
+    const isForwarded = request.raw instanceof PeerMessage;
+    if (trace !== null && !isForwarded)
+      trace.count(
+        request.raw,
+        principal.user,
+        operation,
+        this.url.length + (body?.length ?? 0) + bodyBytes,
+        status >= 500,
+      );
     const response = this.#reply.raw;
     if (response.destroyed || response.headersSent) return null;
     const { socket } = this.request.raw;
@@ -389,6 +410,7 @@ export class Exchange {
       'no-store',
       ...headers,
     ];
+    if (trace !== null && isForwarded) head.push(EXECUTED_HEADER, trace.timeMs.toFixed(3));
     if (this.session !== null) this.#tellSession(this.session, head);
     return { head, response };
   }
@@ -415,7 +437,7 @@ export class Exchange {
     headers: readonly string[],
     length = String(Buffer.byteLength(content)),
   ): void {
-    const begun = this.#begin(headers);
+    const begun = this.#begin(headers, Number(length), status);
     if (begun === null) return;
     const { head, response } = begun;
     const body = content.length > UNCOUNTED_BYTES ? this.#hold(response, content) : content;

@@ -180,7 +180,7 @@ export function route<const F extends Fields = Fields>(
         };
         exchange.checkRights();
         exchange.checkPause(needs, () => used().some(({ kind }) => kind !== 'read'));
-        noteUses(exchange, keyspace, used());
+        noteUses(exchange, keyspace, used(), changes);
       }
       const run = (): void => handle(exchange, values as ValuesOf<F>, keyspace);
       if (keyspace.unwritten === undefined || perKeyspace !== true) return run();
@@ -190,8 +190,13 @@ export function route<const F extends Fields = Fields>(
   };
 }
 
-/** Resets the idle times (OBJECT IDLETIME) of the keys that a request names. */
-function noteUses({ router }: Exchange, keyspace: Keyspace, used: readonly Used[]): void {
+/** Resets the idle times (OBJECT IDLETIME) of the keys that a request names, and tells its trace of them. */
+function noteUses({ router, trace }: Exchange, keyspace: Keyspace, used: readonly Used[], changes: boolean): void {
+  trace?.onData(
+    keyspace.name,
+    used.flatMap(({ keys = [] }) => keys),
+    changes,
+  );
   for (const { keys = [], keyspace: { name } = keyspace } of used)
     for (const key of keys) router.accounts.of(name).recency.use(useHashOf(key));
 }

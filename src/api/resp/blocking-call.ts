@@ -73,6 +73,7 @@ export class BlockingCall {
 
   #onBlocked(): void {
     this.isBlocked = true;
+    this.#connection.replies.traces?.onBlocked(this.#token);
     this.#connection.server.stats.blockedClients++;
     this.endIfClientClosed();
     this.#connection.scheduleFlush();

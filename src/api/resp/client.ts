@@ -19,6 +19,7 @@ import type { FailedLogin } from '../logins.js';
 import type { ArgumentHeap } from './argument-heap.js';
 import type { CommandTimes } from './command-times.js';
 import type { Denials } from './denials.js';
+import type { HotKeys } from './hot-keys.js';
 import type { InfoSamples, Traffic } from './info-samples.js';
 import type { KeyCounts } from './key-counts.js';
 import type { Expired } from './removed-keys.js';
@@ -81,6 +82,7 @@ export interface ServerView {
   readonly lastingSettings: SettingChanges;
   readonly times: CommandTimes;
   readonly monitors: Monitors;
+  readonly hotKeys: HotKeys;
   readonly notifications: Notifications;
   /** Null while no client tracks keys. */
   readonly tracking: Tracking | null;
@@ -144,6 +146,9 @@ export interface ClientBuffers {
   readonly replyBuffer: number;
   /** Bytes that the socket has not sent yet. */
   readonly socket: number;
+  /** The bytes that the socket has received and has been given to send, since it was opened. */
+  readonly received: number;
+  readonly sent: number;
 }
 
 /** The feature level of the cluster, as far as this replica knows it. */
@@ -167,6 +172,7 @@ export interface Client extends PushTarget {
   /** The protocol version, RESP2 or RESP3. */
   version: RespVersion;
   readonly lastCommand: string;
+  commandsProcessed: number;
   /** Keeps the latest TIME that the client was told. */
   readonly time: RisingClock;
   /** The authenticated user, or the anonymous principal. */

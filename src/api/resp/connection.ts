@@ -25,6 +25,7 @@ import { flushOthers } from './commands/cross-keyspace.js';
 import { DatabaseGate } from './database-gate.js';
 import { Dispatcher } from './dispatcher.js';
 import { LOGIN_PAUSE_BYTES } from './limits.js';
+import { LoadTraces } from './load-traces.js';
 import type { Lookups } from './lookups.js';
 import type { PlacedSession } from './placed-session.js';
 import { errorUnderPolicy } from './max-memory.js';
@@ -92,6 +93,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   readonly connectedAtMs: number;
   lastActiveMs: number;
   lastCommand = 'NULL';
+  commandsProcessed = 0;
   takenFor: Client['takenFor'] = null;
   libName = '';
   libVersion = '';
@@ -295,6 +297,8 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
       reply: out.length,
       replyBuffer: out.capacity,
       socket: this.#socketBytes,
+      received: this.#socket.bytesRead,
+      sent: this.#socket.bytesWritten,
     };
   }
 
@@ -311,6 +315,9 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     this.#query.append(chunk, this.replies.slots.size > 0);
     if (this.server.quota !== null) this.#countBytes(chunk.length);
     this.lastActiveMs = this.server.clock.monotonicMs();
+    if (this.server.router.load.isOn)
+      (this.replies.traces ??= new LoadTraces(this)).onChunk(chunk.length, this.#query.length, this.lastActiveMs);
+    else this.replies.traces = null;
     if (!this.#stalled) this.#process(this.lastActiveMs);
     this.#countHeap();
     if (this.#query.length === 0) return;
@@ -449,7 +456,10 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     const { refusal } = this.#scanner;
     if (refusal !== null) return this.#dispatcher.refuseUnread(refusal, nowMs);
     this.#scanner.read(this.request);
-    return this.#dispatcher.dispatch(nowMs);
+    if (!this.server.router.load.isOn) return this.#dispatcher.dispatch(nowMs);
+    const traces = (this.replies.traces ??= new LoadTraces(this));
+    traces.beforeDispatch(this.#scanner.receivedBytes, this.#query.length, nowMs);
+    return traces.afterDispatch(this.#dispatcher.dispatch(nowMs));
   }
 
   /** Replies with a protocol error and closes the connection, because the start of the next request is unknown. */
@@ -519,6 +529,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     assert(command?.kind === 'read', 'a read is answered to a command that reads');
     if (!touches(command, this.noTouch) && countsUses())
       return withoutUses(this.serve.bind(this, token, reader, reply));
+    this.replies.traces?.onWork(token, reader.executedMs);
     const shown = this.server.lookups.through(reader, command, this);
     const observer = this.replies.observerOf(token);
     if (command === GET && reply === undefined && observer === undefined) {
@@ -820,6 +831,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     this.server.argumentHeap.leave(this);
     this.watches.clear();
     this.transaction?.release();
+    this.replies.traces?.close();
     this.replies.slots.forget();
     this.#countHeap();
     this.#countBuffers();

@@ -21,12 +21,12 @@ function flagsOf(client: Client): string {
 }
 
 /**
- * One line of CLIENT LIST, with the fields of Redis 7.4 in their order.
+ * One line of CLIENT LIST, with the fields of Redis 7.4 in their order, and the totals of Redis 8.
  * The memory of arguments and transactions is not reported.
  */
 export function describeClient(client: Client): string {
   const nowMs = performance.now();
-  const { fd, query, queryFree, reply, replyBuffer, socket } = client.buffers();
+  const { fd, query, queryFree, received, reply, replyBuffer, sent, socket } = client.buffers();
   const fields = [
     ['id', client.id],
     ['addr', client.address],
@@ -59,6 +59,9 @@ export function describeClient(client: Client): string {
     ['resp', client.version],
     ['lib-name', client.libName],
     ['lib-ver', client.libVersion],
+    ['tot-net-in', received],
+    ['tot-net-out', sent],
+    ['tot-cmds', client.commandsProcessed],
   ];
   return fields.map(([name, value]) => `${name}=${value}`).join(' ');
 }

@@ -177,6 +177,7 @@ export class Dispatcher {
     const tracker = server.tracking?.trackerOf(connection);
     if (tracker?.isException === true)
       tracker.isException = connection.transaction !== null || connection.lastCommand.startsWith('client|');
+    connection.commandsProcessed++;
     server.stats.commandsProcessed++;
     server.stats.commandRate.count(nowMs);
     // A suppressed reply schedules no flush, but answered commands are counted during one.

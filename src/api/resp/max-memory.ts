@@ -24,11 +24,16 @@ export function maxMemoryRefusal({ account }: Pick<Client, 'account'>): Refusal 
   return refusal && Refusal.of(refusal);
 }
 
-/** Corrects the error of OBJECT FREQ under an LFU policy. Commands do not know the policy, and logs pin their replies. */
+export const HOT_KEYS_ADVICE = ' `kvorum top` and HOTKEYS show the hot keys.';
+
+/**
+ * Completes the error of OBJECT FREQ, at which `redis-cli --hotkeys` ends, and corrects it under an LFU policy. Commands do
+ * not know the policy, and logs pin their replies.
+ */
 export function errorUnderPolicy(client: Client, message: string): string {
   if (!message.startsWith(NO_LFU_POLICY)) return message;
   const { policy } = maxMemoryOf(client);
-  if (!policy.endsWith('-lfu')) return message;
+  if (!policy.endsWith('-lfu')) return NO_LFU_POLICY + HOT_KEYS_ADVICE + message.slice(NO_LFU_POLICY.length);
   const reason = `${policy} ranks keys by a shared sketch, and keeps no counter for each key.`;
-  return `ERR OBJECT FREQ is not offered: ${reason}${message.slice(NO_LFU_POLICY.length)}`;
+  return `ERR OBJECT FREQ is not offered: ${reason}${HOT_KEYS_ADVICE}${message.slice(NO_LFU_POLICY.length)}`;
 }

@@ -28,6 +28,8 @@ export function obey(server: ServerView, order: ClientOrder): readonly string[] 
     case 'unpause':
       server.pause.end();
       return [];
+    case 'hotkeys':
+      return server.hotKeys.obey(order);
     case 'configure':
       void server.lastingSettings.set(new Map(order.values));
       return [];

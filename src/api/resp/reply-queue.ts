@@ -7,6 +7,7 @@ import type { Command, CommandResult, Item, KvReader } from '../../kv/types.js';
 import { Accounting, UNKNOWN_COMMAND } from './accounting.js';
 import type { CommandOutcome } from './command-usage.js';
 import type { AnyReadCommand, RespCommand, PendingPlan } from './commands/command.js';
+import type { LoadTraces } from './load-traces.js';
 import type { QueryBuffer } from './query-buffer.js';
 import { errorLine, type Refusal } from './replies.js';
 import { ReplyWriter } from './reply-writer.js';
@@ -17,6 +18,7 @@ import { keyBytesOf } from './argument-heap.js';
 import type { Request } from './request.js';
 
 const MINUS = 45;
+const OK_BYTES = '+OK\r\n'.length;
 /** Requests are kept for SLOWLOG by reference. From a buffer larger than this, only KEPT_HEAD_BYTES are copied. */
 const KEPT_BUFFER_BYTES = 256 * 1024;
 const KEPT_HEAD_BYTES = 1024;
@@ -90,6 +92,8 @@ export class ReplyQueue {
   admittedBytes = 0;
   /** The observer of the running request, which its slot takes over. */
   observer: ReplyObserver | null = null;
+  /** Null unless the load is being sampled. */
+  traces: LoadTraces | null = null;
   readonly #observers = new Map<number, ReplyObserver>();
   /** True while an observer `holdsCommands`. */
   isHeld = false;
@@ -259,14 +263,17 @@ export class ReplyQueue {
     if (!this.#isNext(token)) return this.settle(token, PHASE.ok, null);
     this.pendingWrites--;
     this.out.ok();
+    this.traces?.onWritten(token, OK_BYTES);
     this.#onWritten(token);
   }
 
   /** Settles a slot with a value, or nil. This is the hot path of GET. */
   settleValue(token: number, value: Item | undefined): void {
     if (!this.#isNext(token) || value?.type !== undefined) return this.settle(token, PHASE.found, value);
+    const { length } = this.out;
     if (value === undefined) this.out.nil();
     else this.out.stored(value.source, value.start, value.end);
+    this.traces?.onWritten(token, this.out.length - length);
     this.#onWritten(token);
   }
 
@@ -292,6 +299,7 @@ export class ReplyQueue {
     this.pending--;
     if (this.slots.command(token)?.kind === 'write') this.pendingWrites--;
     this.slots.settle(token, phase, payload);
+    this.traces?.onSettled(token, phase, payload);
     if (token === this.slots.head) this.writeReady();
     if (this.#admitted.size > 0) this.releaseHeap(token);
   }
@@ -387,8 +395,9 @@ export class ReplyQueue {
   /** Returns true for an error reply. */
   #write(token: number, phase: Phase): boolean {
     const { slots, out } = this;
-    const { mark } = out;
+    const { length, mark } = out;
     this.#isEncoding = true;
+    this.traces?.onWork(token);
     try {
       this.#encode(token, phase);
     } catch (error) {
@@ -398,6 +407,7 @@ export class ReplyQueue {
     const rejected = out.firstByte(mark) === MINUS;
     if (rejected) this.#countError(mark);
     if (this.replyMode.ends(token) || token >= this.#omittedFrom) out.rewind(mark);
+    this.traces?.onWritten(token, out.length - length);
     this.endReply();
     const command = slots.command(token);
     const state = slots.state(token);

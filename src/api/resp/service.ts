@@ -26,6 +26,7 @@ import { CommandTimes } from './command-times.js';
 import { Connection, type ConnectionHost } from './connection.js';
 import { Denials } from './denials.js';
 import { describeClient } from './describe-client.js';
+import { HotKeys } from './hot-keys.js';
 import { InfoSamples, type Traffic } from './info-samples.js';
 import { KeyCounts } from './key-counts.js';
 import { LastingSettings } from './lasting-settings.js';
@@ -130,6 +131,7 @@ export class RespService implements ConnectionHost, ClientPort {
   readonly times = new CommandTimes(this.settings);
   /** The connections that have sent MONITOR. */
   readonly monitors = new Monitors();
+  readonly hotKeys = new HotKeys(this);
   /** Applies the setting notify-keyspace-events to `pubsub`. */
   readonly notifications = new Notifications(this);
   /** The table of CLIENT TRACKING. It is null while no client tracks keys, so that other requests pay nothing for it. */
@@ -415,6 +417,7 @@ export class RespService implements ConnectionHost, ClientPort {
     this.lastingSettings.stop();
     this.notifications.stop();
     this.sentinel.stop();
+    this.hotKeys.stop();
     this.blockedCalls.close();
     this.peerWaiters.close();
     this.pause.end();

@@ -46,6 +46,7 @@ import type { ReplicaOptions } from '../replica-options.js';
 import { Forwarding, PeerLinkApi, type Forwarder, type HeldGroups } from '../routing/forwarding/index.js';
 import type { ReplicaView } from '../routing/replica-view.js';
 import { DeadlineDelay } from './deadline-delay.js';
+import { LoadMonitor } from '../load/monitor.js';
 import { FsyncMonitor } from './fsync-monitor.js';
 import { IdleTickScheduler } from './idle-tick-scheduler.js';
 import { KeepAlive } from './keep-alive.js';
@@ -104,6 +105,7 @@ export class Replica implements ReplicaView {
   readonly keepAlive: () => void;
   readonly #keepAlive: KeepAlive;
   readonly share: FairShare;
+  readonly load: LoadMonitor;
   readonly heldRequests: HeldRequests;
   readonly sleepGate: SleepGate;
   readonly #deadlines: DeadlineDelay;
@@ -161,6 +163,7 @@ export class Replica implements ReplicaView {
     this.#keepAlive = this.#createKeepAlive(options);
     this.keepAlive = this.#keepAlive.onProgress;
     this.share = this.#createShare(options);
+    this.load = this.#createLoad(options);
     this.#readRounds = this.#createReadRounds(options);
     this.#probes = this.#createProbes(options);
     this.#factory = this.#createFactory(options);
@@ -260,7 +263,10 @@ export class Replica implements ReplicaView {
       onLargeData: () => this.onLargeData(),
       onDrained: () => this.#readRounds.flush(),
       onTurnEnd: () => this.heldRequests.wake(),
-      onAppended: (milliseconds) => this.onLogSynced(milliseconds),
+      onAppended: (milliseconds) => {
+        this.onLogSynced(milliseconds);
+        this.load.timeline?.onAppended(milliseconds);
+      },
       contain: (group, error) => this.repair.contain(group, error),
       onFailed: (error) => this.#fail(toKvorumError(error)),
     });
@@ -300,6 +306,16 @@ export class Replica implements ReplicaView {
   #createShare({ topology }: ReplicaOptions): FairShare {
     const { commandTimeMs } = topology.limits;
     return new FairShare({ clock: this.#clock, scheduler: this.#scheduler, commandTimeMs, keepAlive: this.keepAlive });
+  }
+
+  #createLoad({ storage }: ReplicaOptions): LoadMonitor {
+    return new LoadMonitor({
+      clock: this.#clock,
+      scheduler: this.#scheduler,
+      share: this.share,
+      syncingMs: () => storage.log.stalledMs(),
+      hasPeers: () => this.cluster.ids.length > 1,
+    });
   }
 
   #createReadRounds({ prng, self, topology, transport }: ReplicaOptions): SharedReadRounds {

@@ -132,6 +132,7 @@ export function readByCall(
   };
   const responder = new ReadResponder(exchange, keyspace, (reader, remoteReply) => {
     const answer = (): void => {
+      exchange.trace?.onExecuted(reader.executedMs);
       observeReading(exchange, keyspace, reader, keys);
       use(remoteReply === undefined ? run(reader) : remoteReply, reader.revision);
     };

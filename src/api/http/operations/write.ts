@@ -190,6 +190,7 @@ class WriteResponder implements WriteWaiter {
 
   onResult(_token: number, result: CommandResult): void {
     this.#hold?.release();
+    this.#exchange.trace?.onExecuted(result.executedMs);
     const duplicate = result.duplicate ? ['x-kvorum-duplicate', 'true'] : [];
     const headers = [...revisionHeader(result.revision), ...duplicate];
     try {

@@ -8,6 +8,7 @@ import { PARKED_MS_MAX } from '../../../replica/groups/common/parked.js';
 import type { ApiFailure, Keyspace } from '../../../replica/router.js';
 import type { Exchange } from '../exchange.js';
 import { isJsonObject, parseJsonObject } from '../format/json.js';
+import { EXECUTED_HEADER } from '../load-trace.js';
 import { forwardingDeclined, redirectedToLeader } from './redirect.js';
 import { baseUrlOf, FORWARDED, sendToReplica, type PeerOutcome } from './peer-requests.js';
 import { leaderMembers } from '../views/semisync.js';
@@ -98,6 +99,7 @@ export function forward(
 function relayResponse(exchange: Exchange, id: ReplicaId, outcome: PeerAnswer): void {
   exchange.session = null; // The response carries the other replica's session token.
   const { body, headers, status } = outcome;
+  exchange.trace?.onExecuted(Number(headers[EXECUTED_HEADER] ?? 0));
   const type = headers['content-type'] ?? null;
   const others = [...passedOn(outcome), 'x-kvorum-forwarded-to', id];
   const { 'content-length': length } = headers;

@@ -1,15 +1,14 @@
 import { anyNumber, integer, multiple, oneOf, optional, string, word } from '../../../commands/syntax.js';
 import type { Client } from '../client.js';
 import { describeClient } from '../describe-client.js';
-import { subcommandNamed } from '../metadata.js';
 import { SYNTAX_ERROR } from '../replies.js';
 import type { ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
 import type { RespCommand } from './command.js';
 import { nameError } from './handshake.js';
-import { mustWait, runAtOnce, runEverywhere } from './orders.js';
-import { planKill, planList, planPause, planUnblock, planUnpause, type Planner } from './other-clients.js';
-import { container, subcommandRefusal, type Subcommand } from './subcommands.js';
+import { ordering, withOrders, type Planner } from './orders.js';
+import { planKill, planList, planPause, planUnblock, planUnpause } from './other-clients.js';
+import { container, type Subcommand } from './subcommands.js';
 import { TRACKING_SUBCOMMANDS } from './tracking.js';
 
 function setName(client: Client, request: Request, out: ReplyWriter): void {
@@ -58,15 +57,6 @@ const PLANNERS: Readonly<Record<string, Planner>> = {
   'client|unblock': planUnblock,
   'client|unpause': planUnpause,
 };
-
-/** Runs a subcommand about other connections, unless `laterFor` has taken it. */
-function ordering(planner: Planner): Subcommand['run'] {
-  return (client, request, out) => {
-    const plan = planner(client, request);
-    if (typeof plan === 'string') out.error(plan);
-    else runAtOnce(client, plan, out);
-  };
-}
 
 const SUBCOMMANDS: readonly Subcommand[] = [
   {
@@ -248,12 +238,4 @@ const CONTAINER = container(
   SUBCOMMANDS,
 );
 
-export const CLIENT: RespCommand = {
-  ...CONTAINER,
-  laterFor(client, request) {
-    if (subcommandRefusal(CONTAINER, request) !== null) return null;
-    const plan = PLANNERS[subcommandNamed(CONTAINER, request)?.name ?? '']?.(client, request);
-    if (typeof plan !== 'object' || !mustWait(client, plan)) return null;
-    return { ...CONTAINER, kind: 'later', run: () => runEverywhere(client, plan) };
-  },
-};
+export const CLIENT: RespCommand = withOrders(CONTAINER, PLANNERS);

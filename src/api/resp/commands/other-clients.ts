@@ -9,8 +9,6 @@ import type { Request } from '../request.js';
 import type { OrderPlan } from './orders.js';
 import { cString } from './subcommands.js';
 
-export type Planner = (client: Client, request: Request) => OrderPlan | string;
-
 const TYPES = ['normal', 'master', 'replica', 'slave', 'pubsub'];
 
 function unknownForm(name: string): string {

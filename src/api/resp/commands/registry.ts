@@ -16,6 +16,7 @@ import { DIAGNOSTICS } from './diagnostics.js';
 import { FUNCTION_CALLS } from './function-calls.js';
 import { FUNCTION } from './functions.js';
 import { HANDSHAKE_COMMANDS } from './handshake.js';
+import { HOTKEYS } from './hot-keys.js';
 import { INFO } from './info.js';
 import { createCommandCommand } from './introspection.js';
 import { ITERATION_COMMANDS } from './iteration.js';
@@ -99,6 +100,7 @@ export const COMMANDS = new CommandRegistry(
     FUNCTION,
     ...FUNCTION_CALLS,
     ...DIAGNOSTICS,
+    HOTKEYS,
     DEBUG,
     MEMORY,
   ],

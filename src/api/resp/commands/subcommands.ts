@@ -34,7 +34,7 @@ export function container(
 }
 
 function helpOf(
-  { categories, name: command }: Pick<CommandFacts, 'categories' | 'name'>,
+  { categories, name: command, since }: Pick<CommandFacts, 'categories' | 'name' | 'since'>,
   subcommands: readonly Subcommand[],
   worksAlone: boolean,
 ): Subcommand {
@@ -53,7 +53,7 @@ function helpOf(
     arity: 2,
     flags: ['loading', 'stale'],
     ...(categories?.add && { categories }),
-    since: '5.0.0',
+    since: Number.parseInt(since, 10) < 5 ? '5.0.0' : since,
     summary: 'Show helpful text about the different subcommands',
     help: [''],
     run: (_client, _request, out) => {

@@ -413,6 +413,8 @@ export class Executor {
       const isAdded = slice.add(next, source);
       const nowMs = clock.monotonicMs();
       const elapsedMs = nowMs - startMs;
+      const answer = isAdded && share?.reportsTimes === true ? slice.answers.at(-1) : null;
+      if (answer) answer.executedUs = Math.round(elapsedMs * 1000);
       // On a fast processor the work limit ends a runaway command early.
       const isRunaway = slice.hasRunaway && elapsedMs >= SLOW_MS;
       share?.onExecuted(isRunaway ? Math.max(elapsedMs, limits().policy?.timeMs ?? 0) : elapsedMs, nowMs);

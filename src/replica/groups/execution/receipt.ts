@@ -4,6 +4,7 @@
  */
 import { varintSize } from '../../../../native-like/bytes/index.js';
 import { KvorumError } from '../../../base/errors/error.js';
+import type { Mutable } from '../../../base/mutable.js';
 import { decodeReplies, encodeReplies } from '../../../commands/reply-codec.js';
 import type { Reply } from '../../../commands/types.js';
 import { stampBytes, takeTimed } from '../../../kv/batch-time.js';
@@ -19,6 +20,8 @@ export interface Answer {
   readonly published: readonly ScriptMessage[];
   /** The error in place of the replies: `disk_full`, or `busy` for a command that has waited too long. */
   readonly refusal?: KvorumError;
+  /** The time of the command's execution; absent unless `FairShare.reportsTimes`. */
+  executedUs?: number;
 }
 
 export interface Receipt {
@@ -35,6 +38,8 @@ export interface ReceiptChunk {
   readonly bytes: Uint8Array;
   /** True for the last chunk, whose entry also holds the commands. */
   readonly isLast: boolean;
+  /** `executedUs` of each answer, in the last chunk. */
+  readonly executedUs?: readonly number[];
 }
 
 /** Bytes of answers in one entry. Replies can be larger than a frame, so longer ones are cut into chunks. */
@@ -47,10 +52,12 @@ const CHUNK_BYTES = 4 * 1024 * 1024;
 export function withReceipt({ answers, ticket }: Receipt, commands: Uint8Array, writer: ByteWriter): Uint8Array[] {
   const encoded = encodeReplies(answers.map(asReply), writer);
   const payloads: Uint8Array[] = [];
+  const isTimed = answers.some((answer) => answer?.executedUs !== undefined);
+  const times = isTimed && { executedUs: answers.map((answer) => answer?.executedUs ?? 0) };
   for (let offset = 0; ;) {
     const isLast = encoded.length - offset + commands.length <= CHUNK_BYTES || offset === encoded.length;
     const bytes = encoded.subarray(offset, offset + CHUNK_BYTES);
-    writeChunk(writer, { ticket, offset, bytes, isLast });
+    writeChunk(writer, { ticket, offset, bytes, isLast, ...(isLast && times) });
     if (isLast) writer.bytes(commands, 0, commands.length);
     payloads.push(takeTimed(writer));
     if (isLast) return payloads;
@@ -58,13 +65,17 @@ export function withReceipt({ answers, ticket }: Receipt, commands: Uint8Array, 
   }
 }
 
-function writeChunk(writer: ByteWriter, { bytes, isLast, offset, ticket }: ReceiptChunk): void {
-  writer.head(BATCH.receipt, 5 + varintSize(ticket) + varintSize(offset) + varintSize(bytes.length) + bytes.length);
+function writeChunk(writer: ByteWriter, { bytes, executedUs = [], isLast, offset, ticket }: ReceiptChunk): void {
+  const timesBytes = executedUs.reduce((sum, micros) => sum + varintSize(micros), 0);
+  const fieldsBytes = 5 + varintSize(ticket) + varintSize(offset) + varintSize(bytes.length) + bytes.length;
+  writer.head(BATCH.receipt, fieldsBytes + (timesBytes === 0 ? 0 : 1 + varintSize(timesBytes) + timesBytes));
   writer.head(RECEIPT.ticket, ticket);
   writer.head(RECEIPT.offset, offset);
   writer.head(RECEIPT.isLast, Number(isLast));
   writer.head(RECEIPT.answers, bytes.length);
   writer.bytes(bytes, 0, bytes.length);
+  if (timesBytes > 0) writer.head(RECEIPT.executedUs, timesBytes);
+  for (const micros of executedUs) writer.varint(micros);
 }
 
 /** Reads the receipt chunk of an uncompressed batch; null if it has none. */
@@ -72,16 +83,24 @@ export function readChunk(batch: Uint8Array): ReceiptChunk | null {
   const outer = new ByteReader(batch, stampBytes(batch));
   if (outer.done || outer.byte() !== BATCH.receipt) return null;
   const reader = new ByteReader(batch, outer.take(outer.varint()), outer.at);
-  const chunk = { ticket: 0, offset: 0, bytes: batch.subarray(0, 0), isLast: false };
+  const chunk: Mutable<ReceiptChunk> = { ticket: 0, offset: 0, bytes: batch.subarray(0, 0), isLast: false };
   while (!reader.done) {
     const tag = reader.varint();
     if (tag === RECEIPT.ticket) chunk.ticket = reader.varint();
     else if (tag === RECEIPT.offset) chunk.offset = reader.varint();
     else if (tag === RECEIPT.isLast) chunk.isLast = reader.varint() !== 0;
     else if (tag === RECEIPT.answers) chunk.bytes = batch.subarray(reader.take(reader.varint()), reader.at);
+    else if (tag === RECEIPT.executedUs)
+      chunk.executedUs = readVarints(new ByteReader(batch, reader.take(reader.varint()), reader.at));
     else reader.skip(tag);
   }
   return chunk;
+}
+
+function readVarints(reader: ByteReader): readonly number[] {
+  const numbers: number[] = [];
+  while (!reader.done) numbers.push(reader.varint());
+  return numbers;
 }
 
 /**
@@ -92,13 +111,18 @@ export class ReceiptAssembler {
   #chunks: Uint8Array[] = [];
 
   /** Returns the receipt that `chunk` completes, or null. */
-  add({ bytes, isLast, offset, ticket }: ReceiptChunk, onProgress?: () => void): Receipt | null {
+  add({ bytes, executedUs, isLast, offset, ticket }: ReceiptChunk, onProgress?: () => void): Receipt | null {
     if (offset === 0) this.#chunks = [];
     this.#chunks.push(bytes);
     if (!isLast) return null;
     const encoded = offset === 0 ? bytes : joined(this.#chunks, offset + bytes.length);
     this.#chunks = [];
-    return { ticket, answers: decodeReplies(encoded, onProgress).map(asAnswer) };
+    const answers = decodeReplies(encoded, onProgress).map(asAnswer);
+    executedUs?.forEach((micros, at) => {
+      const answer = answers[at];
+      if (answer) answer.executedUs = micros;
+    });
+    return { ticket, answers };
   }
 }
 

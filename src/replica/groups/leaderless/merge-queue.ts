@@ -1,6 +1,7 @@
 import type { Revision } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
 import type { Dot } from '../../../base/dot.js';
+import type { Mutable } from '../../../base/mutable.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
 import { ARGUMENT_HEAP_BYTES } from '../../../commands/budget.js';
@@ -42,6 +43,8 @@ export class MergeRequest implements WriteWaiter {
   bytes = ARGUMENT_HEAP_BYTES;
   queuedMs = 0;
   outcome: Outcome | KvorumError | null = null;
+  /** As `CommandResult.executedMs`. */
+  executedMs = 0;
   /** The reads that were queued between this write and the next one. */
   reads: (readonly [ReadWaiter, number])[] | null = null;
   readonly waiter: WriteWaiter;
@@ -83,6 +86,7 @@ export class MergeRequest implements WriteWaiter {
     const result: Mutable<CommandResult> = { revision, operations, error: null, duplicate: false, dot: dot as Dot };
     if (replies !== undefined) result.replies = replies;
     if (published !== undefined) result.published = published;
+    if (this.executedMs > 0) result.executedMs = this.executedMs;
     this.waiter.onResult(token, result);
   }
 
@@ -94,8 +98,6 @@ export class MergeRequest implements WriteWaiter {
     this.waiter.onError(token, error);
   }
 }
-
-type Mutable<T> = { -readonly [Field in keyof T]: T[Field] };
 
 /** Appends an executed batch. `nowMs` is the time that its commands have seen. */
 export type AppendBatch = (batch: Omit<WriteBatch, 'id'>, requests: readonly MergeRequest[], nowMs: number) => void;
@@ -150,6 +152,7 @@ export class MergeQueue {
     const isTurnOver = beginTurn(clock, first.queuedMs);
     const startMs = clock.monotonicMs();
     let count = 0;
+    let nowMs = startMs;
     for (const request of this.#requests) {
       // Converting a plain write to a merge write reads only applied state, and later commands of the batch would not
       // see the result. So the conversion runs alone.
@@ -160,7 +163,10 @@ export class MergeQueue {
       if (isDamage(request.outcome) && this.#options.expectsHandover?.(request.outcome) === true) break;
       count++;
       const isFull = this.#writer.bytes >= BATCH.effectBytes || executor.heldBytes >= BATCH.heldBytes;
-      if (runsAlone || isFull || isTurnOver(clock.monotonicMs())) break;
+      const beforeMs = nowMs;
+      nowMs = clock.monotonicMs();
+      if (share?.reportsTimes === true) request.executedMs = nowMs - beforeMs;
+      if (runsAlone || isFull || isTurnOver(nowMs)) break;
     }
     share?.charge(EXECUTED, clock.monotonicMs() - startMs);
     if (count > 0) this.#finish(this.#take(count), executor.nowMs, append);

@@ -1,4 +1,5 @@
 import type { LogIndex, ReplicaId, Revision, Term } from '../../../base/brand.js';
+import type { Mutable } from '../../../base/mutable.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { Entry } from '../../../engines/entry.js';
 import type { ReplayRequest, ReplayResponse } from '../../../engines/messages.js';
@@ -284,10 +285,11 @@ export abstract class OrderedWrites extends Writes {
   override onResult(at: number, result: CommandResult): void {
     const answer = this.#answers?.[at] ?? null;
     if (answer === null) return super.onResult(at, result);
-    const { published, refusal, replies } = answer;
+    const { executedUs, published, refusal, replies } = answer;
     if (refusal !== undefined) return this.onFailed(at, refusal);
     const { duplicate, error, operations, revision } = result;
-    const answered = { revision, operations, error, duplicate, replies };
+    const answered: Mutable<CommandResult> = { revision, operations, error, duplicate, replies };
+    if (executedUs !== undefined) answered.executedMs = executedUs / 1000;
     if (this.#hasMessages) return super.onResult(at, { ...answered, hasMessages: true });
     super.onResult(at, published.length === 0 ? answered : { ...answered, published });
   }

@@ -83,7 +83,7 @@ function answerFields(answer: EncodableAnswer, onProgress?: () => void): Fields<
 }
 
 function resultFields(result: CommandResult, onProgress?: () => void): Fields<'peer.ClientResult'> {
-  const { dot, duplicate, error, held, operations, replies, revision } = result;
+  const { dot, duplicate, error, executedMs, held, operations, replies, revision } = result;
   return {
     revision,
     operations: operations.map(operationFields),
@@ -91,6 +91,7 @@ function resultFields(result: CommandResult, onProgress?: () => void): Fields<'p
     ...(duplicate && { duplicate }),
     ...(dot !== undefined && { dot }),
     ...(held !== undefined && { held }),
+    ...(executedMs !== undefined && { executedUs: Math.round(executedMs * 1000) }),
     ...(replies !== undefined && { replies: encodeReplies(replies, new ReportingWriter(onProgress)) }),
   };
 }
@@ -169,7 +170,7 @@ function readMembers({ regions, required }: Messages['peer.ClientMembers']): Ack
 }
 
 function readResult(result: Messages['peer.ClientResult'], onProgress?: () => void): CommandResult {
-  const { dot, duplicate, error, held, operations, replies, revision } = result;
+  const { dot, duplicate, error, executedUs, held, operations, replies, revision } = result;
   const refused = RESULT_ERRORS.find((name) => name === error) ?? null;
   if (refused === null && error !== '') throw new WireError('unknown_message', 'unknown result error');
   return {
@@ -179,6 +180,7 @@ function readResult(result: Messages['peer.ClientResult'], onProgress?: () => vo
     duplicate,
     ...dotMember(dot),
     ...(isGiven(held) && { held }),
+    ...(executedUs > 0 && { executedMs: executedUs / 1000 }),
     ...(isGiven(replies) && { replies: readReplies(replies, onProgress) }),
   };
 }

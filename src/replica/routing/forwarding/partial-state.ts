@@ -126,6 +126,7 @@ export class PartialReader implements KvReader {
   origin: FetchOrigin | null = null;
   readonly size: number;
   readonly dataBytes: number;
+  readonly executedMs: number;
   readonly revision: Revision;
   readonly nowMs: number | null;
   /** The result of `ReadOptions.call`; undefined if the other replica did not run it. */
@@ -153,6 +154,7 @@ export class PartialReader implements KvReader {
     this.#fetched = new Set(keys);
     this.size = state.size;
     this.dataBytes = state.bytes;
+    this.executedMs = state.executedUs / 1000;
     this.revision = state.revision as Revision;
     this.nowMs = state.nowMs ?? null;
     this.#range = range ?? null;

@@ -206,11 +206,12 @@ export class ForwardedRequests {
     const kind = `forwarded ${call.name}`;
     if (share === undefined || share.admits(kind)) {
       const run = (): CallAnswer => this.#run(keyspace, reader, call);
+      const heavyBeforeMs = share?.heavyMs ?? 0;
       const { encoded, reply } = share === undefined ? run() : share.run(kind, run);
       const mayHold = options.holds === true && !(reply instanceof RangeReply) && wakesNobody(reply);
       if (mayHold && this.#hold(keyspace, request, answer, untilMs)) return;
       if (encoded !== undefined) this.#host.backlog?.events.onMissed(answer.group, () => missedBy(call, reader));
-      answer.state(reader, options, encoded);
+      answer.state(reader, options, encoded, share?.reportsTimes === true ? share.heavyMs - heavyBeforeMs : 0);
     } else if (clock.monotonicMs() < untilMs) {
       share.wait(kind, () => this.#read(keyspace, request, answer, untilMs));
     } else answer.fail(new KvorumError('read_timeout', `${self} is busy with other read calls`));
@@ -375,9 +376,10 @@ class AnswerSender implements WriteWaiter {
     this.fail(error);
   }
 
-  state(reader: KvReader, asked: ForwardedRead['options'], reply?: Uint8Array): void {
-    const state = stateOf(reader, asked, reply);
-    if (state instanceof KvorumError) return this.fail(state);
+  state(reader: KvReader, asked: ForwardedRead['options'], reply?: Uint8Array, executedMs = 0): void {
+    const found = stateOf(reader, asked, reply);
+    if (found instanceof KvorumError) return this.fail(found);
+    const state = executedMs === 0 ? found : { ...found, executedUs: Math.round(executedMs * 1000) };
     const isEmpty = asked.keys === undefined && asked.range === undefined;
     const bytes = isEmpty ? (this.keyspace?.admin?.status().dataBytes ?? 0) : 0;
     this.#answer({ kind: 'state', state: bytes === 0 ? state : { ...state, bytes } });

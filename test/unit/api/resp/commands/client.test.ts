@@ -16,7 +16,7 @@ t.test('CLIENT and its subcommands', async (t) => {
     ['CLIENT SETINFO LIB-NOPE 1', "-ERR Unrecognized option 'LIB-NOPE'\r\n"],
     [
       'CLIENT INFO',
-      /^\$\d+\r\nid=1 addr=127\.0\.0\.1:\d+ .*name=app .*cmd=client\|info .*lib-name=lib lib-ver=1\.2\n\r\n$/,
+      /^\$\d+\r\nid=1 addr=127\.0\.0\.1:\d+ .*name=app .*cmd=client\|info .*lib-name=lib lib-ver=1\.2 tot-net-in=\d+ tot-net-out=\d+ tot-cmds=\d+\n\r\n$/,
     ],
     ['CLIENT LIST', /^\$\d+\r\nid=1 [^\n]*\n\r\n$/],
     ['CLIENT LIST ID 1 2', /^\$\d+\r\nid=1 /],
