@@ -12,16 +12,11 @@ import { GcModes } from './gc-modes.js';
 export function precompileValidator(): void {
   const ajv = createAjv({ code: { source: true, esm: true, formats: _`FORMATS` } });
   ajv.addSchema(topologySchema(), 'topology');
-  const imports = ["import { FORMATS } from './ajv.js';"];
-  // Even in an ES module, Ajv loads its helpers with `require`.
-  const code = standalone
-    .default(ajv, { validateFile: 'topology' })
-    .replaceAll(/require\("(.+?)"\)/g, (_call, path) => {
-      const name = `helper${imports.length}`;
-      imports.push(`import ${name} from '${path}.js';`);
-      return name;
-    });
-  writeFileSync(new URL('../config/file-validator.js', import.meta.url), [...imports, code].join('\n'));
+  const code = standalone.default(ajv, { validateFile: 'topology' });
+  writeFileSync(
+    new URL('../config/file-validator.js', import.meta.url),
+    `import { FORMATS } from './ajv.js';\n${code}`,
+  );
 }
 
 /**
