@@ -3,6 +3,7 @@ import { isError } from '../../base/errors/is-error.js';
 import { LIMITS } from '../../base/limits.js';
 import { uncompress, uncompressedBytes } from '../../base/snappy/index.js';
 import { errorCode } from '../file-system.js';
+import { BlockCache } from './block-cache.js';
 import { CachedFile, type DescriptorCache } from './descriptor-cache.js';
 import { corrupt, storageError } from './errors.js';
 import { COMPRESSED, HEADER_BYTES, keyEndOf, recordEndOf, RecordView } from './record.js';
@@ -98,16 +99,17 @@ export class TableRecord extends RecordView {
 }
 
 /** Scratch space of this thread's point reads and index searches, none of which yields. */
-const pointBuffer = new Uint8Array(WINDOW_BYTES);
+const pointBlocks = new BlockCache();
 const pointHead = new SparseBuffer();
 const pointRecord = new TableRecord();
-/** The verified block in `pointBuffer`. Bulk commands look up neighbouring keys, which then share one read. */
-const pointBlock: { table: Table | null; block: number } = { table: null, block: 0 };
 const bound = new SearchKey();
+let tablesOpened = 0;
 
 /** Reads one table. The index is loaded on first use; every read verifies a checksum or throws checkpoint_corrupt. */
 export class Table {
   readonly info: TableInfo;
+  /** Tells the tables of all stores of this thread apart. */
+  readonly serial = ++tablesOpened;
   readonly #descriptors: DescriptorCache;
   readonly #file: CachedFile;
   #index: TableIndex | null;
@@ -208,15 +210,7 @@ export class Table {
   }
 
   #pointBlock(block: number): Uint8Array {
-    const length = this.#blockBytes(block);
-    if (length > WINDOW_BYTES) return this.readBlock(block, new Uint8Array(length));
-    const bytes = pointBuffer.subarray(0, length);
-    if (pointBlock.table === this && pointBlock.block === block) return bytes;
-    pointBlock.table = null;
-    this.readBlock(block, bytes);
-    pointBlock.table = this;
-    pointBlock.block = block;
-    return bytes;
+    return pointBlocks.read(this, block, this.#blockBytes(block));
   }
 
   #pointRecord(block: number, bytes: Uint8Array, at: number, isHead: boolean): TableRecord {
