@@ -33,7 +33,7 @@ export class ItemSender {
   readonly #openCollections = new Map<string, ItemWriter>();
   /** Full frames of small collections that await their burst. */
   readonly #held: (readonly [keyspace: string, body: Uint8Array])[] = [];
-  /** The keys of frames that may be queued or in flight. */
+  /** The keys of frames that may be queued or in flight. A namesake in another keyspace only causes a needless wait. */
   readonly #sent = new Set<string>();
   /** The keys of frames that are still being filled. */
   readonly #waiting = new Set<string>();
@@ -67,8 +67,7 @@ export class ItemSender {
   }
 
   async add(keyspace: string, item: BackupItem): Promise<void> {
-    const { chunk } = item;
-    const name = `${keyspace}/${item.key}`;
+    const { chunk, key: name } = item;
     if (this.#load !== null && beginsKey(item)) await this.#abandon(this.#load);
     if (chunk !== undefined && !isWhole(chunk)) return await this.#addChunk(keyspace, { ...item, chunk }, name);
     // The largest element fits a request only if little else is in it.

@@ -1,5 +1,5 @@
 import { Buffer } from 'node:buffer';
-import { bytesDocument, decodeBase64 } from '../../../api/http/format/bytes.js';
+import { decodeBase64, textOfBytes, viewOf } from '../../../api/http/format/bytes.js';
 import { isJsonObject } from '../../../api/http/format/json.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { TextLine } from '../../../base/text-lines.js';
@@ -30,19 +30,20 @@ function collectionDocument(chunk: CollectionChunk): object {
   return { type, ...place, elements: elementsOf(chunk).map(elementJson) };
 }
 
+/** Formats a byte string as a JSON member: as text, or under the name with `_base64` if it is not UTF-8. */
+function memberOf(name: 'key' | 'value', bytes: string): string {
+  const text = textOfBytes(bytes);
+  return text === null ? `"${name}_base64":"${btoa(bytes)}"` : `"${name}":${JSON.stringify(text)}`;
+}
+
 export function lineOf(keyspace: string, { chunk, key, revision, values }: BackupItem): string {
-  const [newest] = values;
-  const shown = values.map(({ end, source, start }) => bytesDocument('value', source.subarray(start, end)));
-  const expiresAtMs = (chunk ?? newest)?.expiresAtMs ?? null;
-  const document = {
-    keyspace,
-    ...bytesDocument('key', Buffer.from(key, 'latin1')),
-    ...(chunk === undefined ? shown[0] : collectionDocument(chunk)),
-    revision,
-    ...(expiresAtMs !== null && { expires_at_ms: expiresAtMs }),
-    ...(shown.length > 1 && { siblings: shown }),
-  };
-  return `${JSON.stringify(document)}\n`;
+  const shown = values.map((value) => memberOf('value', viewOf(value).toString('latin1')));
+  const content = chunk === undefined ? shown[0] : JSON.stringify(collectionDocument(chunk)).slice(1, -1);
+  const expiresAtMs = (chunk ?? values[0])?.expiresAtMs ?? null;
+  const expiry = expiresAtMs === null ? '' : `,"expires_at_ms":${expiresAtMs}`;
+  const siblings = shown.length > 1 ? `,"siblings":[{${shown.join('},{')}}]` : '';
+  const name = `"keyspace":${JSON.stringify(keyspace)},${memberOf('key', key)}`;
+  return `{${name},${content},"revision":${revision}${expiry}${siblings}}\n`;
 }
 
 type Fields = Readonly<Record<string, unknown>>;
