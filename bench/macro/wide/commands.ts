@@ -7,7 +7,7 @@ import { COMMAND_ROWS, type CommandRow } from './command-rows.js';
 import { askWhenReady } from './connection.js';
 import { sizeOf } from './fixtures.js';
 import { Inputs } from './inputs.js';
-import { DEPTH_MAX, measure, type Cost } from './measure.js';
+import { DEPTH_MAX, measure, warmUp, type Load } from './measure.js';
 import { costOrFailure, timeOn, withSystems, type Part, type Settings, type Started } from './part.js';
 import { fixturesOf, Session, writes } from './session.js';
 import { UsageMeter } from './usage.js';
@@ -61,12 +61,26 @@ async function keepLog(ports: readonly number[]): Promise<void> {
   for (const port of ports) await askWhenReady(port, ['CONFIG', 'SET', 'auto-aof-rewrite-percentage', '0']);
 }
 
-async function costOf({ meter, reader, spec, writer }: Target, row: CommandRow, rowMs: number): Promise<Cost> {
+async function withLoad<T>(
+  { meter, reader, spec, writer }: Target,
+  row: CommandRow,
+  rowMs: number,
+  use: (meter: UsageMeter, load: Load, ms: number) => Promise<T>,
+): Promise<T> {
   try {
-    return await measure(meter, await (writes(row.call) ? writer : reader).loadOf(row), timeOn(spec, rowMs));
+    return await use(meter, await (writes(row.call) ? writer : reader).loadOf(row), timeOn(spec, rowMs));
   } finally {
     await writer.finish(row);
   }
+}
+
+/**
+ * Runs rows once before any of them is timed. The first call of a command discards optimized code that all commands share, and
+ * V8 needs longer than the warm-up of one row to replace it. A row that fails here fails again when it is timed.
+ */
+async function rehearse(targets: readonly Target[], rows: readonly CommandRow[], rowMs: number): Promise<void> {
+  for (const target of targets.filter(({ spec }) => spec.protocol === 'kvorum'))
+    for (const row of rows) await withLoad(target, row, rowMs, warmUp).catch(() => undefined);
 }
 
 /** Reads come first, while the data is in the checkpoint, and flushes last. */
@@ -83,9 +97,11 @@ function partOf(name: string, place: Place, all: readonly CommandRow[]): Part {
       for (const each of started) targets.push(await prepare(each, place, rows, settings));
       await Promise.all(targets.map(({ meter }) => meter.calibrate()));
       for (const row of rows) {
+        const phase = rows.filter((each) => phaseOf(each) === phaseOf(row));
+        if (row === phase[0]) await rehearse(targets, phase, settings.rowMs);
         const size = sizeOf(fixturesOf(row)[0], inputs);
         for (const target of targets) {
-          const cost = await costOrFailure(costOf(target, row, settings.rowMs));
+          const cost = await costOrFailure(withLoad(target, row, settings.rowMs, measure));
           add({ id: row.id, size, isFlat: row.isFlat, system: target.spec, cost });
         }
       }

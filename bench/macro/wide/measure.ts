@@ -84,15 +84,20 @@ async function stallMs(meter: UsageMeter, load: Load): Promise<number> {
   return state.longestMs;
 }
 
-/** Takes about `ms`, unless single operations are slow. Each figure is a median. */
-export async function measure(meter: UsageMeter, load: Load, ms: number): Promise<Cost> {
+/** Runs the warm-up of a cell that takes `ms`. Resolves to the number of operations that may be in flight. */
+export async function warmUp(meter: UsageMeter, load: Load, ms: number): Promise<number> {
   let depth = 1;
   for (let step = 1; load.isSingle !== true && step < DEPTH_MAX; step *= DEPTH_STEP) {
     const { cpuUs } = await slice(meter, load, depth, 0);
     depth = Math.max(1, Math.min(step * DEPTH_STEP, Math.floor(FLIGHT_US / cpuUs)));
   }
   const warm = await slice(meter, load, depth, SHARE.warmUp * ms);
-  if (load.isSingle !== true) depth = Math.max(1, Math.min(DEPTH_MAX, Math.floor(FLIGHT_US / warm.cpuUs)));
+  return load.isSingle === true ? 1 : Math.max(1, Math.min(DEPTH_MAX, Math.floor(FLIGHT_US / warm.cpuUs)));
+}
+
+/** Takes about `ms`, unless single operations are slow. Each figure is a median. */
+export async function measure(meter: UsageMeter, load: Load, ms: number): Promise<Cost> {
+  const depth = await warmUp(meter, load, ms);
   const slices: Usage[] = [];
   while (slices.length < SLICES) slices.push(await slice(meter, load, depth, (SHARE.slices * ms) / SLICES));
   const middle = (field: keyof Usage): number => median(slices.map((usage) => usage[field]));
