@@ -16,10 +16,11 @@ import { print, type Row } from './output.js';
 import { alternate, generated, ROUNDS, type Contender } from './rounds.js';
 import { CPU, cpuCell, marksCell, RATE, rateCell, ratioCell } from './series.js';
 
-checkUsage('[--build <checkout>] [--rounds 5] [--seconds 1]');
+checkUsage('[--build <checkout>] [--rounds 5] [--seconds 0.9]');
 
-const SECONDS = numberArgument('seconds', 1);
-const WARM_UP_SECONDS = 8;
+/** A run that fits one sample wastes no time on a second. */
+const SECONDS = numberArgument('seconds', 0.9);
+const WARM_UP_SECONDS = 6;
 /** A little more than the time for which replicas go on counting after a sample. */
 const LINGER_MS = 1200;
 const CLIENTS = 1000;
@@ -29,16 +30,16 @@ const GREEDY_PIPELINE = 50;
 const SAMPLE_SECONDS = 2;
 const TOPOLOGY = JSON.stringify({ cluster: 'top', replicas: ['n1', 'n2', 'n3'].map((id) => ({ id })) });
 
-/** The same load, during a sample that covers all of it. */
+/** The same load, while a viewer takes one sample after the other. */
 function watched(contender: Contender<MeteredRun>, { nodes }: SpawnedCluster): Contender<MeteredRun> {
   const run: Contender<MeteredRun>['run'] = async (seconds) => {
     using viewer = connect({ nodes });
-    const [{ total }, result] = await Promise.all([
-      viewer.top({ seconds: Math.ceil(seconds) }),
-      contender.run(seconds),
-    ]);
-    if (total.requests < result.operations / 2)
-      throw new Error(`top saw ${total.requests} of ${result.operations} SETs`);
+    const seen = { requests: 0, isOver: false };
+    const look = async (): Promise<void> => {
+      while (!seen.isOver) seen.requests += (await viewer.top({ seconds: 1 })).total.requests;
+    };
+    const [result] = await Promise.all([contender.run(seconds).finally(() => (seen.isOver = true)), look()]);
+    if (seen.requests < result.operations / 2) throw new Error(`top saw ${seen.requests} of ${result.operations} SETs`);
     await sleep(LINGER_MS);
     return result;
   };

@@ -71,12 +71,9 @@ t.test('the page shows clients, keys, slow requests and the largest keys as text
   t.strictSame(await accessibilityProblems(page), []);
   await page.setViewportSize(NARROW);
   t.equal(await overflows(page), false);
-  await cluster.drain('n3');
-  await page.getByRole('button', { name: 'Pause' }).click();
-  await page.getByText('n3 did not answer').waitFor();
 });
 
-t.test('the load is shown to administrators only', async (t) => {
+t.test('the load is shown to administrators only, and a missing replica is named', async (t) => {
   const login = (user: string): object => ({ authorization: `Basic ${btoa(`${user}:long-password`)}` });
   const create = (name: string, role: string): Promise<unknown> =>
     unrefused(() =>
@@ -97,4 +94,7 @@ t.test('the load is shown to administrators only', async (t) => {
   t.matchStrict(await redis('HOTKEYS GET', 'HOTKEYS START METRICS 1 CPU'), [/^-NOPERM/, /^-NOPERM/]);
   const page = await openPage(t, browser, `${cluster.url('n1')}/#/load`, { extraHTTPHeaders: { ...login('shop') } });
   await page.getByText('This view needs the role admin').waitFor();
+  await cluster.drain('n3');
+  const admin = await openPage(t, browser, `${cluster.url('n1')}/#/load`, { extraHTTPHeaders: { ...login('root') } });
+  await admin.getByText('n3 did not answer').waitFor();
 });

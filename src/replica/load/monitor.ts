@@ -15,6 +15,8 @@ const SAMPLES_MAX = 16;
 const LINGER_MS = 1000;
 /** The cheap requests that are traced in each period. Of more, a random share is traced, and weighted accordingly. */
 const SAMPLING = { periodMs: 250, requests: 250 } as const;
+/** The moving average of a cheap command's time. A longer sample is a pause of the thread. */
+const MEAN = { samples: 1024, sampleMsMax: 0.5 } as const;
 /** The latency from which a request is slow, as in SLOWLOG by default. */
 const SLOW_MS = 10;
 /** The bytes that are kept of a key or a client's name. */
@@ -74,6 +76,7 @@ export class LoadMonitor {
   readonly #samples = new Set<() => void>();
   #cancelLinger: () => void = () => undefined;
   readonly #prng = createPrng(1);
+  readonly #means = new Map<string, { ms: number; samples: number }>();
   #periodEndMs = 0;
   /** The cheap requests of this period and of the one before. */
   #seen = 0;
@@ -170,7 +173,8 @@ export class LoadMonitor {
   count(request: Counted, latency: Latency | null): void {
     if (!this.isOn) return;
     const { address, command, name, protocol, user, weight } = request;
-    const [timeMs, bytes] = [request.timeMs * weight, request.bytes * weight];
+    const timeMs = weight === 1 ? request.timeMs : this.#meanMs(request) * weight;
+    const bytes = request.bytes * weight;
     const { tables, total } = this.#recent;
     addTo(total, timeMs, weight, bytes);
     tables.users.add(user, timeMs, weight, bytes);
@@ -178,6 +182,14 @@ export class LoadMonitor {
     tables.commands.add(`${protocol}\n${command}`, timeMs, weight, bytes);
     this.#countKeys(request, timeMs, bytes);
     if (latency !== null) this.#countLatency(request, latency);
+  }
+
+  /** The mean time of a sampled command. One request's own time, times its weight, would blame its client for any pause of the thread. */
+  #meanMs({ command, timeMs }: Counted): number {
+    const mean = this.#means.get(command) ?? { ms: 0, samples: 0 };
+    this.#means.set(command, mean);
+    mean.samples = Math.min(mean.samples + 1, MEAN.samples);
+    return (mean.ms += (Math.min(timeMs, MEAN.sampleMsMax) - mean.ms) / mean.samples);
   }
 
   /** As in Redis, the keys of a request share its time and bytes. */

@@ -51,10 +51,14 @@ function record(spans: Span[], span: Span): Span[] {
   return recent.filter(({ endMs, startMs }) => endMs - startMs > medianMs);
 }
 
-/** The `count` spans that overlap the wait most. `spans` is ordered by their ends. */
+/** The spans that have ended after `sinceMs`. `spans` is ordered by their ends. */
+function since(spans: readonly Span[], sinceMs: number): Span[] {
+  return spans.slice(spans.findLastIndex(({ endMs }) => endMs <= sinceMs) + 1);
+}
+
+/** The `count` spans that overlap the wait most. */
 function longestIn(spans: readonly Span[], wait: Span, count: number): Span[] {
   return spans
-    .slice(spans.findLastIndex(({ endMs }) => endMs <= wait.startMs) + 1)
     .map(({ endMs, startMs }) => ({ startMs: Math.max(startMs, wait.startMs), endMs: Math.min(endMs, wait.endMs) }))
     .sort((one, other) => overlapOf(other, wait) - overlapOf(one, wait))
     .slice(0, count);
@@ -114,12 +118,14 @@ export class Timeline {
     const heavyMs = options.share.heavyMs - wait.heavyBeforeMs;
     const ownMs = Math.min(heavyMs, executingMs + connectionMs);
     const running = { startMs: Math.min(this.#dueMs, nowMs), endMs: nowMs };
-    const stalls = longestIn([...this.#stalls, running], wait, STALLS_PER_REQUEST);
+    const stalls = longestIn([...since(this.#stalls, wait.startMs), running], wait, STALLS_PER_REQUEST);
     const stalledIn = (span: Span): number => stalls.reduce((sum, stall) => sum + overlapOf(stall, span), 0);
     const stalledMs = take(stalledIn(wait) - ownMs);
     // A write that has succeeded without an fsync in progress has not waited for it.
     const syncing = { startMs: nowMs - (wait.hasFailed ? options.syncingMs() : 0), endMs: nowMs };
-    const appends = this.#appends.filter(({ startMs, endMs }) => startMs >= wait.startMs && endMs <= wait.endMs);
+    const appends = since(this.#appends, wait.startMs).filter(
+      ({ startMs, endMs }) => startMs >= wait.startMs && endMs <= wait.endMs,
+    );
     const [append] = wait.writes ? longestIn([...appends, syncing], wait, 1) : [];
     const diskMs = append === undefined ? 0 : take(overlapOf(append, wait) - stalledIn(append));
     // Heavy requests take turns, and so delay each other over any number of iterations.

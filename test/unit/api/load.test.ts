@@ -4,7 +4,7 @@ import { sampleCluster } from '../../../src/api/cluster-load.js';
 import { assertDefined } from '../../../src/base/assert.js';
 import { PHASE_NAMES, type LoadView, type Measure, type Phases } from '../../../src/base/load-view.js';
 import { RELEASE_0_9 } from '../../../src/base/releases.js';
-import { Table } from '../../../src/replica/load/tally.js';
+import { heaviest, Table } from '../../../src/replica/load/tally.js';
 import { encodeRequest } from '../../fixtures/resp-wire.js';
 import { aheadBy } from '../../fixtures/replica/test-time.js';
 import { VirtualCluster } from '../../fixtures/virtual-cluster.js';
@@ -280,6 +280,25 @@ t.test('a greedy client comes first although cheap requests are sampled', async 
   );
   t.equal(view.clients[0]?.name, 'c70');
   t.equal(Math.round(view.total.requests / 5000), 4);
+});
+
+t.test('a pause of the thread during a sampled request is not held against its client', async (t) => {
+  const { load } = (await Scene.start(t, {}, 1)).cluster.node('n1').router;
+  const window = load.open();
+  const set = {
+    protocol: 'redis',
+    user: '',
+    address: '',
+    command: 'set',
+    keyspace: '',
+    keyCount: 0,
+    bytes: 0,
+  } as const;
+  const count = (name: string, timeMs: number): void =>
+    load.count({ ...set, keys: [], weight: 10, name, timeMs }, null);
+  for (let at = 0; at < 100; at++) count('greedy', 0.002);
+  count('unlucky', 5);
+  t.matchStrict(heaviest(window.report().tables.clients, 'time', 1)[0]?.[0], /greedy$/);
 });
 
 t.test('a table keeps the heavy rows of each measure among a million distinct ones', async (t) => {

@@ -78,6 +78,8 @@ export function serve(
   storage: Storage,
   relaying: Relaying,
 ): Served {
+  // Every other run counts its load, so that the checks cover the traced path of a request too.
+  if (runId % 2 === 0) router.load.open();
   const timers = { clock: machine.clock, scheduler: machine.schedulerOf(runId) };
   const redis = new RespService(router, {
     host: hostOf(self),

@@ -413,7 +413,7 @@ export class Executor {
       const isAdded = slice.add(next, source);
       const nowMs = clock.monotonicMs();
       const elapsedMs = nowMs - startMs;
-      const answer = isAdded && share?.reportsTimes === true ? slice.answers.at(-1) : null;
+      const answer = isAdded && elapsedMs > 0 && share?.reportsTimes === true ? slice.answers.at(-1) : null;
       if (answer) answer.executedUs = Math.round(elapsedMs * 1000);
       // On a fast processor the work limit ends a runaway command early.
       const isRunaway = slice.hasRunaway && elapsedMs >= SLOW_MS;
