@@ -3,7 +3,7 @@ import { addNew, SegmentedMap } from '../base/segmented-map.js';
 import { identityHeapBytes } from '../kv/collections/member-identity.js';
 import { HEAP, STRIDE_BYTES } from '../kv/collections/meter.js';
 import { REDIS_7_4_LEVEL } from '../kv/feature-level.js';
-import { byteOf, lengthOf, type Patch } from '../kv/paged-string.js';
+import { byteOf, lengthOf, sliceOf, type Patch } from '../kv/paged-string.js';
 import type { Item } from '../kv/types.js';
 import { clampRange, cStringOf, integerOf, isReversed, stringOf, valueOf, wordOf } from './arguments.js';
 import { defineCommands, type Arguments, type Run } from './definition.js';
@@ -136,17 +136,17 @@ function onesIn(value: Uint8Array, start: number, end: number): number {
 }
 
 /** Counts the set bits in the inclusive range `first`..`last`. */
-function countOnes(tx: Transaction, value: Uint8Array, first: number, last: number): number {
+function countOnes(tx: Transaction, item: Item, first: number, last: number): number {
   chargeScan(tx, first, last);
-  const firstByte = first >> 3;
-  const lastByte = last >> 3;
+  const value = sliceOf(item, first >> 3, (last >> 3) + 1);
+  const lastByte = value.length - 1;
   let ones = 0;
-  for (let start = firstByte; start <= lastByte; start += STRIDE_BYTES) {
+  for (let start = 0; start <= lastByte; start += STRIDE_BYTES) {
     const end = Math.min(start + STRIDE_BYTES, lastByte + 1);
     tx.budget.chargeLocal((end - start) / SCANNED_BYTES_PER_UNIT);
     ones += onesIn(value, start, end);
   }
-  ones -= ONES[(value[firstByte] as number) & ~(0xff >> (first & 7)) & 0xff] as number;
+  ones -= ONES[(value[0] as number) & ~(0xff >> (first & 7)) & 0xff] as number;
   return ones - (ONES[(value[lastByte] as number) & (0x7f >> (last & 7))] as number);
 }
 
@@ -171,8 +171,8 @@ const bitcount: Run = (tx, args) => {
   if (error !== null) return error;
   const item = tx.string(stringOf(args[0]));
   if (item === null) return 0;
-  const value = valueOf(item);
-  if (args.length === 1) return value.length === 0 ? 0 : countOnes(tx, value, 0, value.length * 8 - 1);
+  const length = lengthOf(item);
+  if (args.length === 1) return length === 0 ? 0 : countOnes(tx, item, 0, length * 8 - 1);
   if (args.length !== 3 && args.length !== 4) return SYNTAX_ERROR;
   const from = integerOf(args[1]);
   const to = integerOf(args[2]);
@@ -180,18 +180,20 @@ const bitcount: Run = (tx, args) => {
   if (isReversed(from, to)) return 0;
   const unit = unitOf(args[3]);
   if (unit === null) return SYNTAX_ERROR;
-  const range = clampRange(from, to, (value.length * 8) / unit);
-  return range === null ? 0 : countOnes(tx, value, range[0] * unit, range[1] * unit + unit - 1);
+  const range = clampRange(from, to, (length * 8) / unit);
+  return range === null ? 0 : countOnes(tx, item, range[0] * unit, range[1] * unit + unit - 1);
 };
 
 /** The position of the first bit equal to `bit` in the inclusive range `first`..`last`, or -1. */
-function findBit(tx: Transaction, value: Uint8Array, bit: 0 | 1, first: number, last: number): number {
+function findBit(tx: Transaction, item: Item, bit: 0 | 1, first: number, last: number): number {
   chargeScan(tx, first, last);
+  const value = sliceOf(item, first >> 3, (last >> 3) + 1);
+  const skipped = first & ~7;
   for (let start = first; start <= last; start += 8 * STRIDE_BYTES) {
     const stop = Math.min(start + 8 * STRIDE_BYTES - 1, last);
     tx.budget.chargeLocal((stop - start) / 8 / SCANNED_BYTES_PER_UNIT);
-    const found = firstBitIn(value, bit, start, stop);
-    if (found >= 0) return found;
+    const found = firstBitIn(value, bit, start - skipped, stop - skipped);
+    if (found >= 0) return skipped + found;
   }
   return -1;
 }
@@ -221,13 +223,13 @@ const bitpos: Run = (tx, args) => {
   // A missing key reads as an endless run of zeros.
   if (item === null) return bit === 1 ? -1 : 0;
   if (error !== null) return error;
-  const value = valueOf(item);
+  const length = lengthOf(item);
   const unit = unitOf(args[4]) ?? 8;
-  const range = clampRange(integerOf(args[2]) ?? 0n, integerOf(args[3]) ?? -1n, (value.length * 8) / unit);
+  const range = clampRange(integerOf(args[2]) ?? 0n, integerOf(args[3]) ?? -1n, (length * 8) / unit);
   if (range === null) return -1;
-  const found = findBit(tx, value, bit, range[0] * unit, range[1] * unit + unit - 1);
+  const found = findBit(tx, item, bit, range[0] * unit, range[1] * unit + unit - 1);
   // Without an explicit end, the value counts as padded with zeros.
-  return found === -1 && bit === 0 && args.length <= 3 ? value.length * 8 : found;
+  return found === -1 && bit === 0 && args.length <= 3 ? length * 8 : found;
 };
 
 type BitOperator = 'and' | 'or' | 'xor' | 'not';

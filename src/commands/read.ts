@@ -63,7 +63,7 @@ export class ReadTransaction extends MeteredReads implements Transaction {
   }
 
   protected find(key: KeyString): Item | null {
-    return this.#reader.get(key) ?? null;
+    return this.#reader.get(key, true) ?? null;
   }
 
   protected elementsOf(key: KeyString): ElementAccess {
@@ -138,7 +138,7 @@ function refuseWrite(): never {
 
 /** Opens the collection of a key outside of commands and without a budget; null if the key is absent or a string. */
 export function readCollection(reader: KvReader, key: KeyString): Collection | null {
-  const type: CollectionType | undefined = reader.get(key)?.type;
+  const type: CollectionType | undefined = reader.get(key, true)?.type;
   return type === undefined ? null : new ReadTransaction(reader, UNLIMITED).collection(key, type);
 }
 

@@ -33,7 +33,7 @@ import {
 import { REPLY_TOO_LARGE } from './reply-limit.js';
 import { block, double, integer, key, multiple, NO_POSITIONS, oneOf, optional, string, VALUE, word } from './syntax.js';
 import type { Transaction, Reply } from './types.js';
-import { EVENT, putUnlessExpired, remove, stringEvent, update } from './values.js';
+import { EVENT, expiryTimeOf, putUnlessExpired, remove, removeExpired, stringEvent, update } from './values.js';
 
 type Put = Extract<Operation, { readonly op: 'put' }>;
 
@@ -153,8 +153,8 @@ function comparisonOf(option: string, value: Uint8Array | undefined): Comparison
 /** A missing key differs from every value. */
 function holds(tx: Transaction, { isEqual, value }: Comparison, item: Item | null): boolean {
   tx.budget.chargeLocal(value.length >> 2);
+  if (item === null || lengthOf(item) !== value.length) return !isEqual;
   const current = valueOf(item);
-  if (item === null || current.length !== value.length) return !isEqual;
   // Strings are compared natively; a loop over a large value would delay heartbeats.
   return isEqual === (latin1Slice(current, 0, current.length) === latin1Slice(value, 0, value.length));
 }
@@ -290,7 +290,9 @@ const getex: Run = (tx, args) => {
   const expiresAtMs = expiry === null ? null : expiryOf(tx, expiry.argument, expiry.unit, 'getex');
   if (isError(expiresAtMs)) return expiresAtMs;
   const changes = expiresAtMs !== null || (ttl === 'persist' && before.expiresAtMs !== undefined);
-  if (changes && putUnlessExpired(tx, name, value, expiresAtMs, before.isRaw)) {
+  if (expiresAtMs !== null && expiresAtMs <= expiryTimeOf(tx)) removeExpired(tx, name, expiresAtMs, value);
+  else if (changes) {
+    tx.setExpiry(name, expiresAtMs);
     tx.notify(expiresAtMs === null ? EVENT.persist : EVENT.expire, name);
   }
   return value;

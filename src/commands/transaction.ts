@@ -16,7 +16,7 @@ import { SortedSet } from '../kv/collections/sorted-set.js';
 import { Stream } from '../kv/collections/stream.js';
 import { PAGED_STRINGS_LEVEL } from '../kv/feature-level.js';
 import { CHANGE_BYTES, Overlay } from '../kv/overlay.js';
-import { lengthOf, PAGE_BYTES, pagedItem, PagedString, type Patch } from '../kv/paged-string.js';
+import { LARGE_VALUE_BYTES, lengthOf, PAGE_BYTES, pagedItem, PagedString, type Patch } from '../kv/paged-string.js';
 import {
   encodePrivate,
   FLUSHED,
@@ -135,8 +135,6 @@ export interface Transaction {
   idleSeconds?(key: KeyString): number;
 }
 
-/** Values above this size are edited by pages, and read once per transaction: a bitmap may get 10,000 SETBITs. */
-const LARGE_VALUE_BYTES = 4096;
 /** Copying into fresh memory costs this many plain copies, because of page faults and garbage collection. */
 const ALLOCATION_FACTOR = 3;
 /** Bytes of large values that a transaction keeps after reading them. */
@@ -580,14 +578,17 @@ export class StagedTransaction extends KeyWrites implements Transaction {
   setExpiry(key: KeyString, expiresAtMs: number | null): void {
     const item = this.#existing(key);
     if (item.type === undefined && this.isPaged(lengthOf(item)))
-      this.write(key, PagedString.of(item), lengthOf(item), expiresAtMs, item.isRaw && 'raw');
+      this.write(key, PagedString.of(item, this.revision), lengthOf(item), expiresAtMs, item.isRaw && 'raw');
     else this.#putLike(item, key, valueOf(item), expiresAtMs);
   }
 
   rename(from: KeyString, to: KeyString): void {
     const item = this.#existing(from);
     if (item.type !== undefined) new OpenCollection(this.elementsOf(), from, item.type, item).setOwner(to);
-    this.#putLike(item, to, valueOf(item), item.expiresAtMs ?? null);
+    if (item.type === undefined && this.isPaged(lengthOf(item))) {
+      const pages = PagedString.of(item, this.revision).renamed(this.revision);
+      this.write(to, pages, pages.length, item.expiresAtMs ?? null, item.isRaw && 'raw');
+    } else this.#putLike(item, to, valueOf(item), item.expiresAtMs ?? null);
     this.delete(from);
   }
 
@@ -617,7 +618,7 @@ export class StagedTransaction extends KeyWrites implements Transaction {
     else this.write(key, value, value.length, expiresAtMs, model.type);
   }
 
-  /** True if a string of this length is edited and given an expiry by pages, and so without `put`. */
+  /** True if a string of this length is edited, renamed and given an expiry by pages, and so without `put`. */
   protected isPaged(length: number): boolean {
     return length > LARGE_VALUE_BYTES && this.level >= PAGED_STRINGS_LEVEL;
   }
@@ -633,11 +634,11 @@ export class StagedTransaction extends KeyWrites implements Transaction {
 
   #editedPages(key: KeyString, before: Item | null, end: number, patches: Iterable<Patch>): PagedString {
     const { budget } = this;
-    const old = PagedString.of(before);
+    const old = PagedString.of(before, this.revision);
     // A join has no budget at hand. Each further one in a request follows a growth or an edit, which pays for it.
     if (old.isJoined && this.#changes.has(key)) budget.chargeLocalBytes(ALLOCATION_FACTOR * old.length);
     budget.chargeBytes(ALLOCATION_FACTOR * (end - old.length));
-    return old.patched(end, patches, () => budget.chargeBytes(ALLOCATION_FACTOR * PAGE_BYTES));
+    return old.patched(end, patches, this.revision, () => budget.chargeBytes(ALLOCATION_FACTOR * PAGE_BYTES));
   }
 
   /** Below PAGED_STRINGS_LEVEL, the edits of a large value in one transaction share one copy. Logged charges depend on that. */
@@ -683,11 +684,17 @@ export class StagedTransaction extends KeyWrites implements Transaction {
     this.readAhead?.onWritten(key);
     if (this.#sizeBelow !== null && staged === undefined && this.#below.countsExpired(key)) this.#sizeBelow--;
     this.#sizeDelta += Number(item !== null) - Number(before !== null);
-    this.#stagedBytes += lengthOf(item) + (staged === undefined ? CHANGE_BYTES + key.length : -lengthOf(staged));
+    this.#stagedBytes +=
+      this.#bytesOf(item) + (staged === undefined ? CHANGE_BYTES + key.length : -this.#bytesOf(staged));
     if (staged === undefined && key.length > LIMITS.hashedChars) this.#unhashedKeys++;
     if (staged === undefined) this.budget.retain(STAGED_CHANGE_HEAP_BYTES + key.length);
     this.budget.chargeStep(WORK.write, SURCHARGE.write);
     this.#onWrite();
+  }
+
+  /** The memory of a staged value. Only a local budget meets a paged one, whose bytes in memory differ between replicas. */
+  #bytesOf(item: Item | null): number {
+    return item?.pages?.bytesTakenAt(this.revision) ?? lengthOf(item);
   }
 
   #onWrite(): void {

@@ -69,10 +69,9 @@ export function putUnlessExpired(
   key: KeyString,
   value: Uint8Array,
   expiresAtMs: number | null,
-  isRaw = false,
 ): boolean {
   const isLive = expiresAtMs === null || expiresAtMs > expiryTimeOf(tx);
-  if (isLive) tx.put(key, value, expiresAtMs, isRaw);
+  if (isLive) tx.put(key, value, expiresAtMs);
   else removeExpired(tx, key, expiresAtMs, value);
   return isLive;
 }

@@ -82,7 +82,7 @@ export const REWIND_LEVEL = 9;
 /** The feature level from which a merge batch names the authors of its commands. */
 export const MERGE_AUTHORS_LEVEL = 9;
 
-/** The feature level from which the edit of a large string is charged by its pages (paged-string.ts). */
+/** The feature level from which large strings are stored in pages (string-store.ts), and their edits are charged by pages. */
 export const PAGED_STRINGS_LEVEL = 9;
 
 /** The feature level from which an intersection or difference may read its operands whole (collections/sieve.ts). */

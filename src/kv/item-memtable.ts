@@ -64,6 +64,13 @@ export class ItemMemtable extends Memtable<Item> {
   #integers = NO_INTEGERS;
   /** The number of items that commands have stored. Unlike plain puts, each may bring a buffer of its own. */
   #stored = 0;
+  /** The bytes of paged strings that were only in the checkpoint when they were stored. */
+  #unreadBytes = 0;
+
+  /** Includes the bytes that reads may yet bring into memory. */
+  override get bytes(): number {
+    return super.bytes + this.#unreadBytes;
+  }
 
   protected override get objects(): number {
     return Math.min(this.#stored, this.keys.size);
@@ -123,6 +130,10 @@ export class ItemMemtable extends Memtable<Item> {
     return (this.#integers[entry * INTEGERS + END] as number) - (this.#integers[entry * INTEGERS + START] as number);
   }
 
+  isPagedAt(entry: number): boolean {
+    return this.#sources[entry] instanceof PagedString;
+  }
+
   isCollectionAt(entry: number): boolean {
     return this.#integers[entry * INTEGERS + TYPE] !== 0;
   }
@@ -160,6 +171,7 @@ export class ItemMemtable extends Memtable<Item> {
       return;
     }
     this.#stored++;
+    if (item.pages !== undefined && !this.isPagedAt(entry)) this.#unreadBytes += item.pages.unreadBytes;
     this.setValue(entry, item.pages ?? item.source, item.start, item.end);
     this.setMetadata(entry, item.createRevision, item.modRevision, item.version, item.expiresAtMs ?? 0);
     if (item.isRaw === true) this.#integers[entry * INTEGERS + TRAIT] = RAW;

@@ -35,7 +35,7 @@ export interface LayerCodec<T> {
   /** The part of a record that a scan of keys needs; all of it by default. */
   readonly metadata?: Loan;
   /** Encodes the value of a checkpoint record, which may be a view of the empty `writer`'s buffer. */
-  encode(value: T, writer: ByteWriter): Uint8Array;
+  encode(value: T, writer: ByteWriter, key: KeyString): Uint8Array;
   /** Decodes the value of a checkpoint record. Throws `checkpoint_corrupt`. */
   decode(key: KeyString, record: Uint8Array): T;
 }
@@ -330,7 +330,7 @@ export class Layers<T, M extends Memtable<T> = Memtable<T>> {
       if (cache?.isEmpty === false) cache.delete(key);
       // The memtables hide this key until the base has its value. After the freeze has ended, the value may be outdated.
       if (this.#isReplacing && frozen === this.#frozen) this.#replaced?.set(key, value);
-      yield [codec.prefix + key, value === null ? null : codec.encode(value, writer)];
+      yield [codec.prefix + key, value === null ? null : codec.encode(value, writer, key)];
     }
   }
 

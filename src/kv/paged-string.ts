@@ -1,15 +1,18 @@
 /**
- * A large string that commands have edited, as its former bytes and the pages that differ from them. An edit gives a new
- * version, which shares all other pages. So the leader's projection, the memtable and the history each keep their version,
- * and a failed command needs no undo.
+ * A large string, as its former bytes and the pages that commands have edited since. The former bytes are in memory or in
+ * the checkpoint. An edit gives a new version, which shares all other pages. So the leader's projection, the memtable and
+ * the history each keep their version, and a failed command needs no undo.
  *
- * The form is local to a replica's memory: a checkpoint has the joined bytes. No logged charge or reply may depend on it.
+ * The form is local to a replica. No logged charge or reply may depend on it.
  */
 import type { Revision } from '../base/brand.js';
 import { parseInt64 } from './integer.js';
+import { STORED_PAGE_BYTES, UNPAGED_BYTES_MAX, type StoredString } from './stored-string.js';
 import type { Item } from './types.js';
 
 export const PAGE_BYTES = 1024;
+/** Values above this size are edited by pages, and read once per transaction: a bitmap may get 10,000 SETBITs. */
+export const LARGE_VALUE_BYTES = 4096;
 /** Pages lie in groups, so that an edit copies two short arrays. */
 const GROUP_PAGES = 64;
 
@@ -18,52 +21,122 @@ export type Patch = readonly [at: number, bytes: Uint8Array | number];
 
 type Group = (Uint8Array | undefined)[];
 
+/** What all versions of a string share. */
+interface Lineage {
+  /** The former bytes, if they come from the checkpoint. */
+  readonly stored: StoredString | null;
+  /** The bytes that all versions have allocated since `takeNewBytes`. */
+  newBytes: number;
+  /** The last memtable that has counted the string, by a number of its state's choice, and the bytes that it has counted. */
+  countedBy: number;
+  countedBytes: number;
+}
+
 const NO_BYTES = new Uint8Array(0);
 
 export class PagedString {
   readonly length: number;
-  /** The bytes outside the pages. Those beyond its end are zeros. */
-  #base: Uint8Array;
-  #groups: (Group | undefined)[];
-  /** The bytes that all versions have allocated since `takeNewBytes`. */
-  readonly #tally: { bytes: number };
+  readonly #lineage: Lineage;
+  /** The bytes outside the pages; null if they are the stored ones. Those beyond their end are zeros. */
+  #base: Uint8Array | null;
+  #groups: (Group | undefined)[] = [];
+  /** The revision from which on the key has had only versions of this string. */
+  readonly #since: number;
+  /** The revision of the last edit since then, by the number of a page in the checkpoint. */
+  #editedAt: readonly (number | undefined)[] = [];
+  /** The revision that has made this version, and the memory that it has taken for the string. */
+  #madeAt = 0;
+  #madeBytes = 0;
 
-  private constructor(length: number, base: Uint8Array, groups: (Group | undefined)[], tally: { bytes: number }) {
+  private constructor(length: number, lineage: Lineage, base: Uint8Array | null, since: number) {
     this.length = length;
+    this.#lineage = lineage;
     this.#base = base;
-    this.#groups = groups;
-    this.#tally = tally;
+    this.#since = since;
   }
 
-  /** The value of a string's item, or the empty string. */
-  static of(item: Item | null): PagedString {
+  /** The value of a key's current item, or the empty string, for the command that takes `revision`. */
+  static of(item: Item | null, revision: number): PagedString {
     if (item?.pages !== undefined) return item.pages;
     const view = item?.source.subarray(item.start, item.end) ?? NO_BYTES;
     // Later versions outlive the memtable that accounts for the log entry around the value.
     const base = 2 * view.length < view.buffer.byteLength ? new Uint8Array(view) : view;
-    return new PagedString(base.length, base, [], { bytes: base.length });
+    const { length } = base;
+    const since = item?.modRevision ?? revision;
+    const string = new PagedString(
+      length,
+      { stored: null, newBytes: length, countedBy: 0, countedBytes: 0 },
+      base,
+      since,
+    );
+    // Any other value is in a memtable, which has counted it.
+    const mayBeNew = since === revision || length <= UNPAGED_BYTES_MAX || item?.isReadWhole === true;
+    string.#madeAt = revision;
+    string.#madeBytes = mayBeNew ? length : 0;
+    return string;
   }
 
-  /** True if the bytes are in one piece. */
+  /** The value that the checkpoint has in pages, and that was written at `revision`. */
+  static over(stored: StoredString, revision: number): PagedString {
+    return new PagedString(stored.length, { stored, newBytes: 0, countedBy: 0, countedBytes: 0 }, null, revision);
+  }
+
+  get stored(): StoredString | null {
+    return this.#lineage.stored;
+  }
+
+  /** The bytes that are only in the checkpoint. */
+  get unreadBytes(): number {
+    const { stored } = this.#lineage;
+    return stored === null ? 0 : stored.length - stored.readBytes;
+  }
+
+  /** True if the bytes are in memory, and in one piece. */
   get isJoined(): boolean {
-    return this.#groups.length === 0 && this.#base.length === this.length;
+    return this.#groups.length === 0 && this.#base?.length === this.length;
+  }
+
+  /** Reads the unread bytes, after which no version depends on the checkpoint. Returns the bytes outside the pages. */
+  load(): Uint8Array {
+    return (this.#base ??= (this.stored as StoredString).whole());
   }
 
   /** All bytes. The first call after an edit copies them. */
   join(): Uint8Array {
-    if (this.isJoined) return this.#base;
-    this.#base = this.slice(0, this.length);
+    const base = this.load();
+    if (this.isJoined) return base;
+    this.#base = this.#copy(0, this.length);
     this.#groups = [];
-    this.#tally.bytes += this.length;
+    this.#lineage.newBytes += this.length;
     return this.#base;
   }
 
   /** The memory that the string's versions have taken since the last call, at first with the former bytes. */
   takeNewBytes(): number {
     // One version holds at most a base and a page for each of its bytes, however long nobody has asked.
-    const bytes = Math.min(this.#tally.bytes, 2 * this.length);
-    this.#tally.bytes = 0;
+    const bytes = Math.min(this.#lineage.newBytes, 2 * this.length);
+    this.#lineage.newBytes = 0;
     return bytes;
+  }
+
+  /** The bytes in memory that the memtable with this positive number has not counted yet, under whichever key. */
+  takeUncountedBytes(memtable: number): number {
+    const lineage = this.#lineage;
+    const counted = lineage.countedBy === memtable ? lineage.countedBytes : 0;
+    lineage.countedBy = memtable;
+    lineage.countedBytes = Math.max(counted, this.length - this.unreadBytes);
+    return lineage.countedBytes - counted;
+  }
+
+  /** The memory that the command of `revision` has taken for the string, up to its length. */
+  bytesTakenAt(revision: number): number {
+    return this.#madeAt === revision ? Math.min(this.#madeBytes, this.length) : 0;
+  }
+
+  /** The pages of the checkpoint that were edited after `revision`; null if the key then had another string. */
+  editedAfter(revision: number): ReadonlySet<number> | null {
+    if (revision < this.#since) return null;
+    return new Set(this.#editedAt.flatMap((editedAt = 0, number) => (editedAt > revision ? number : [])));
   }
 
   #page(number: number): Uint8Array | undefined {
@@ -72,14 +145,39 @@ export class PagedString {
 
   at(offset: number): number | undefined {
     if (offset >= this.length) return undefined;
-    return this.#page(Math.floor(offset / PAGE_BYTES))?.[offset % PAGE_BYTES] ?? this.#base[offset] ?? 0;
+    const edited = this.#page(Math.floor(offset / PAGE_BYTES))?.[offset % PAGE_BYTES];
+    if (edited !== undefined || this.#base !== null) return edited ?? this.#base?.[offset] ?? 0;
+    return this.stored?.page(Math.floor(offset / STORED_PAGE_BYTES))[offset % STORED_PAGE_BYTES] ?? 0;
+  }
+
+  #copyBase(target: Uint8Array, start: number): void {
+    if (this.#base === null) this.stored?.copyTo(target, start);
+    else target.set(this.#base.subarray(start, start + target.length));
   }
 
   /** The bytes in [start, end), which lie within the string. */
   slice(start: number, end: number): Uint8Array {
-    if (this.isJoined) return this.#base.subarray(start, end);
+    // A read of most of the string is cheaper in one piece, which later reads then share.
+    const joins = this.isJoined || 2 * (end - start) > this.length;
+    return joins ? this.join().subarray(start, end) : this.#copy(start, end);
+  }
+
+  #copy(start: number, end: number): Uint8Array {
     const bytes = new Uint8Array(end - start);
-    bytes.set(this.#base.subarray(start, end));
+    this.#copyBase(bytes, start);
+    return this.#withEdits(bytes, start);
+  }
+
+  /** Like `join` for a string with unread bytes, which stay on disk. */
+  readOnce(): Uint8Array {
+    const bytes = new Uint8Array(this.length);
+    this.stored?.readInto(bytes);
+    return this.#withEdits(bytes, 0);
+  }
+
+  /** Writes the edited pages over the former `bytes` from `start` on. */
+  #withEdits(bytes: Uint8Array, start: number): Uint8Array {
+    const end = start + bytes.length;
     for (let from = start - (start % PAGE_BYTES); from < end; from += PAGE_BYTES) {
       const part = this.#page(from / PAGE_BYTES)?.subarray(Math.max(0, start - from), end - from);
       if (part !== undefined) bytes.set(part, Math.max(0, from - start));
@@ -87,19 +185,48 @@ export class PagedString {
     return bytes;
   }
 
-  /** Returns the version that is zero-extended to `length`, and has the patches. `onPage` precedes the copy of each page that they touch. */
-  patched(length: number, patches: Iterable<Patch>, onPage: () => void): PagedString {
+  /** A version that the command of `revision` has derived from this one, with `bytes` of new memory. */
+  #next(length: number, since: number, revision: number, bytes: number): PagedString {
+    const next = new PagedString(length, this.#lineage, this.#base, since);
+    next.#madeAt = revision;
+    next.#madeBytes = this.bytesTakenAt(revision) + bytes;
+    this.#lineage.newBytes += bytes;
+    return next;
+  }
+
+  /** Returns the same bytes for another key. The checkpoint has pages by key, so they are read, and written anew. */
+  renamed(revision: number): PagedString {
+    const { unreadBytes } = this;
+    this.load();
+    const next = this.#next(this.length, revision, revision, unreadBytes);
+    next.#groups = this.#groups;
+    return next;
+  }
+
+  /**
+   * Returns the version of `revision`, which is zero-extended to `length` and has the patches. `onPage` precedes the copy
+   * of each page that they touch.
+   */
+  patched(length: number, patches: Iterable<Patch>, revision: number, onPage?: () => void): PagedString {
     const groups = this.#groups.slice();
+    const editedAt = this.#editedAt.slice();
+    const { unreadBytes } = this;
+    let pages = 0;
     const writable = (number: number): Uint8Array => {
       const [at, slot] = [Math.floor(number / GROUP_PAGES), number % GROUP_PAGES];
       const [shared, old] = [this.#groups[at], this.#page(number)];
       if (groups[at] === shared) groups[at] = shared?.slice() ?? [];
       const group = groups[at] as Group;
       if (group[slot] !== old) return group[slot] as Uint8Array;
-      onPage();
-      this.#tally.bytes += PAGE_BYTES;
+      onPage?.();
+      pages++;
+      const storedNumber = Math.floor((number * PAGE_BYTES) / STORED_PAGE_BYTES);
+      editedAt[storedNumber] = revision;
+      // A checkpoint will replace the stored page, whose other bytes this version and its successors need.
+      if (this.#base === null) this.stored?.page(storedNumber);
       const page = (group[slot] = new Uint8Array(PAGE_BYTES));
-      page.set(old ?? this.#base.subarray(number * PAGE_BYTES, (number + 1) * PAGE_BYTES));
+      if (old === undefined) this.#copyBase(page, number * PAGE_BYTES);
+      else page.set(old);
       return page;
     };
     for (const [at, bytes] of patches) {
@@ -113,9 +240,13 @@ export class PagedString {
         page.set(bytes.subarray(done, (done += PAGE_BYTES - offset)), offset);
       }
     }
-    // Zeros take no memory until a checkpoint joins them.
-    this.#tally.bytes += Math.max(0, length - this.length);
-    return new PagedString(Math.max(length, this.length), this.#base, groups, this.#tally);
+    // The added zeros take no memory until a reader joins them.
+    const growth = Math.max(0, length - this.length);
+    const newBytes = growth + pages * PAGE_BYTES + unreadBytes - this.unreadBytes;
+    const next = this.#next(this.length + growth, this.#since, revision, newBytes);
+    next.#groups = groups;
+    next.#editedAt = editedAt;
+    return next;
   }
 }
 
@@ -147,6 +278,12 @@ export function pagedItem(
   };
   Object.defineProperty(item, 'pages', { value: pages });
   return Object.defineProperty(item, 'source', JOINED_SOURCE) as Item;
+}
+
+/** Returns an item that may be kept beyond the turn: the next checkpoint may replace the pages that it has not read. */
+export function loaded<T extends Item | null>(item: T): T {
+  item?.pages?.load();
+  return item;
 }
 
 /** The length of a string; 0 for an absent one. Like the following functions, it joins no pages. */

@@ -2,6 +2,7 @@ import { assert } from '../base/assert.js';
 import type { Seats } from '../base/seats.js';
 import type { Revision } from '../base/brand.js';
 import { KvorumError } from '../base/errors/error.js';
+import { LIMITS } from '../base/limits.js';
 import { ByteReader } from './byte-reader.js';
 import { ByteWriter } from './byte-writer.js';
 import { DecodeError } from './decode-error.js';
@@ -15,9 +16,13 @@ import { COLLECTION_TYPES, type Item, type KeyString } from './types.js';
  *                  of a collection: 0 | 0 | varint type (COLLECTION_TYPES), then one of these; the value is its header
  *                  of a lock: 0 | 0 | 127, then the record of a key that expires
  *                  of a registration: 0 | 0 | 126 | varint downtime, then the record of a key that expires
+ *                  of a paged string, its head: 0 | 0 | 125 | varint length, then the record of a string without bytes
  *   'e' time key   0: the key, or its last field, expires at `time` (milliseconds since 1970, 8 bytes, big endian)
  *   'f' time key   0: the first field of the hash `key` expires at `time`
+ *   'l' key        0: the key is a paged string
  *   'm' id ...     the records of unpacked collections (collections/elements.ts)
+ *   'p' n key page varint modRevision of the head that it was written with | up to 16 KiB of a paged string, which zeros
+ *                  follow if they are fewer. `n` is the key's length and `page` counts from 0 (2 bytes each, big endian)
  *   's' client id  varint touched | varint seq | varint digest | result (result-codec.ts) to the end
  *   'x' client id  varint evicted: the session was evicted as the evicted-th one
  *
@@ -30,13 +35,24 @@ import { COLLECTION_TYPES, type Item, type KeyString } from './types.js';
  *
  * The lowest format from 4 on that fits is written.
  */
-export const PREFIX = { data: 'd', expiry: 'e', fieldExpiry: 'f', element: 'm', session: 's', evicted: 'x' } as const;
+export const PREFIX = {
+  data: 'd',
+  expiry: 'e',
+  fieldExpiry: 'f',
+  paged: 'l',
+  element: 'm',
+  page: 'p',
+  session: 's',
+  evicted: 'x',
+} as const;
 /** The exclusive end of each prefix's range. */
 export const PREFIX_END = {
   data: 'e',
   expiry: 'f',
   fieldExpiry: 'g',
+  paged: 'm',
   element: 'n',
+  page: 'q',
   session: 't',
   evicted: 'y',
 } as const;
@@ -119,21 +135,36 @@ const FORMAT_WITH_LEVEL = 3;
 const FORMAT_WITH_LAG = 4;
 const FORMAT_WITH_MARKS = 5;
 const FORMAT_WITH_DOWNTIME = 6;
-/** These take the place of a collection's type in the record of a lock and of a registration. */
+/** These take the place of a collection's type in the record of a lock, of a registration and of a paged string. */
 const LOCK_TYPE = 127;
 const REGISTRATION_TYPE = 126;
+const PAGED_TYPE = 125;
 
 /** Encodes the checkpoint record of a key, as a view of `writer`'s buffer. */
 export function encodeItem(item: Item, writer = new ByteWriter()): Uint8Array {
-  const { createRevision, modRevision, version, source, start, end, expiresAtMs } = item;
-  assert(createRevision >= 1 && createRevision <= modRevision, 'an item is changed after it was created');
-  assert(version >= 1, 'an item is created as version 1');
   if (item.type !== undefined || item.isLock === true) {
     writer.byte(0);
     writer.byte(0);
     if (item.downtimeMs !== undefined) writer.head(REGISTRATION_TYPE, item.downtimeMs);
     else writer.varint(item.type === undefined ? LOCK_TYPE : COLLECTION_TYPES.indexOf(item.type));
   }
+  writeMetadata(item, writer);
+  writer.bytes(item.source, item.start, item.end);
+  return writer.lend();
+}
+
+/** Like `encodeItem`, for a string whose bytes are stored as pages. */
+export function encodeHead(item: Item, writer: ByteWriter): Uint8Array {
+  writer.byte(0);
+  writer.byte(0);
+  writer.head(PAGED_TYPE, item.end - item.start);
+  writeMetadata(item, writer);
+  return writer.lend();
+}
+
+function writeMetadata({ createRevision, expiresAtMs, modRevision, version }: Item, writer: ByteWriter): void {
+  assert(createRevision >= 1 && createRevision <= modRevision, 'an item is changed after it was created');
+  assert(version >= 1, 'an item is created as version 1');
   if (expiresAtMs !== undefined) {
     writer.byte(0);
     writer.varint(expiresAtMs);
@@ -141,11 +172,24 @@ export function encodeItem(item: Item, writer = new ByteWriter()): Uint8Array {
   writer.varint(createRevision);
   writer.varint(modRevision);
   writer.varint(version);
-  writer.bytes(source, start, end);
-  return writer.lend();
 }
 
-/** Decodes the checkpoint record of a key. The item's value is a view of `record`. */
+export function isHead(record: Uint8Array): boolean {
+  return record[0] === 0 && record[1] === 0 && record[2] === PAGED_TYPE;
+}
+
+/** Decodes the head of a paged string, as an item without bytes and the length of the value. */
+export function decodeHead(key: KeyString, record: Uint8Array): Item & { readonly length: number } {
+  return decodeRecord({ key }, record, (reader) => {
+    if (!isHead(record)) throw new DecodeError('a key with pages has no head');
+    reader.take(3);
+    const length = reader.varint();
+    if (length > LIMITS.valueBytesCeiling) throw new DecodeError('a paged string is too long');
+    return Object.assign(readItem(reader), { length });
+  });
+}
+
+/** Decodes the record of a key other than a head (`itemIn` of string-store.ts decodes both). The item's value is a view of `record`. */
 export function decodeItem(key: KeyString, record: Uint8Array): Item {
   return decodeRecord({ key }, record, readItem);
 }

@@ -48,7 +48,7 @@ function readPage<T>(
     const itemBytes = key.length + item.end - item.start;
     const isFull = items.length >= limit || bytes + itemBytes > maxBytes;
     if (isFull && items.length > 0) return { items, next: key };
-    items.push([key, keysOnly ? withoutValue(item) : item]);
+    items.push([key, keysOnly ? withoutValue(item) : withValue(item)]);
     bytes += itemBytes;
   }
   return { items, next: null };
@@ -56,20 +56,27 @@ function readPage<T>(
 
 const NO_BYTES = new Uint8Array(0);
 
+/** An ordinary item in place of a paged one, whose `source` a spread copy would read. */
+function withSource({ createRevision, end, expiresAtMs, modRevision, version }: Item, source: Uint8Array): Item {
+  return {
+    source,
+    start: 0,
+    end,
+    createRevision,
+    modRevision,
+    version,
+    ...(expiresAtMs !== undefined && { expiresAtMs }),
+  };
+}
+
+/** Detaches an item from the checkpoint. A memtable must not keep what a scan of all its strings has read. */
+function withValue(item: Item): Item {
+  return item.pages === undefined || item.pages.unreadBytes === 0 ? item : withSource(item, item.pages.readOnce());
+}
+
 /** Detaches an item from a borrowed record. A collection keeps its header, which has its length and its expiries. */
 function withoutValue(item: Item): Item {
-  if (item.pages !== undefined) {
-    const { createRevision, end, expiresAtMs, modRevision, version } = item;
-    return {
-      source: NO_BYTES,
-      start: 0,
-      end,
-      createRevision,
-      modRevision,
-      version,
-      ...(expiresAtMs !== undefined && { expiresAtMs }),
-    };
-  }
+  if (item.pages !== undefined) return withSource(item, NO_BYTES);
   const { end, siblings, source, start, type } = item;
   if (type !== undefined)
     return { ...item, source: new Uint8Array(source.subarray(start, end)), start: 0, end: end - start };

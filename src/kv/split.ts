@@ -4,6 +4,7 @@ import { parseMark } from './marks.js';
 import { afterPrefix } from './prefix.js';
 import { placingNameOf } from './private-records.js';
 import { decodeMeta, encodeMeta, PREFIX, PREFIX_END, type KvBase, type KvChange, type KvRange } from './records.js';
+import { keyOfPageRecord } from './stored-string.js';
 import type { KeyString } from './types.js';
 
 /** The number of keys that a split counts between two yields to the event loop. */
@@ -73,6 +74,8 @@ export function keysOfRecords(base: KvBase): KeyOfRecord {
     if (record.startsWith(PREFIX.data)) return record.slice(PREFIX.data.length);
     if (record.startsWith(PREFIX.expiry)) return parseMark(record.slice(PREFIX.expiry.length)).key;
     if (record.startsWith(PREFIX.fieldExpiry)) return parseMark(record.slice(PREFIX.fieldExpiry.length)).key;
+    if (record.startsWith(PREFIX.paged)) return record.slice(PREFIX.paged.length);
+    if (record.startsWith(PREFIX.page)) return keyOfPageRecord(record);
     if (!record.startsWith(PREFIX.element)) return null;
     if (record.startsWith(PREFIX.element + NEXT_ID_KEY)) return placingNameOf(record.slice(PREFIX.element.length));
     if (ownerRecord === '' || !record.startsWith(ownerRecord)) {

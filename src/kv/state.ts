@@ -12,16 +12,17 @@ import { collectionId, PACKED } from './collections/header.js';
 import { renewSlabs } from './collections/record-slabs.js';
 import { localError } from './containment.js';
 import { Expiries, FIELD_EXPIRIES, KEY_EXPIRIES } from './expiries.js';
-import { PRIVATE_RECORDS_LEVEL, REWIND_LEVEL } from './feature-level.js';
+import { PAGED_STRINGS_LEVEL, PRIVATE_RECORDS_LEVEL, REWIND_LEVEL } from './feature-level.js';
 import { FlushedKeys } from './flushed-keys.js';
 import type { ChangeHistory } from './history.js';
 import { stageOf } from './closing.js';
 import { ItemMemtable } from './item-memtable.js';
-import { allOf, Layers, type LayerCodec } from './layers.js';
+import { allOf, Layers } from './layers.js';
 import type { ChangeSetReader } from './change-set.js';
 import { commitChangeSet, type VacatedKey } from './commit-change-set.js';
 import { isTransientKeyOf05 } from './legacy/state-keys.js';
 import { PROGRESS_CHANGES, type Overlay } from './overlay.js';
+import { loaded } from './paged-string.js';
 import {
   IMPORT_MODE,
   PRIVATE,
@@ -32,17 +33,9 @@ import {
   REWIND,
   rewindStateOf,
 } from './private-records.js';
-import {
-  decodeItem,
-  encodeItem,
-  ITEM_HEADS,
-  PREFIX,
-  PREFIX_END,
-  type FrozenRecords,
-  type KvBase,
-  type KvMeta,
-} from './records.js';
+import type { FrozenRecords, KvBase, KvMeta } from './records.js';
 import { scanLayers } from './scan.js';
+import { StringStore } from './string-store.js';
 import type { Closing, Item, KeyString, KvReader, ListedExpiries, Renewal, ScanOptions, ScanPage } from './types.js';
 import { LIMITS } from '../base/limits.js';
 import type { EvictionPolicy } from '../base/eviction.js';
@@ -53,14 +46,6 @@ import { Usage } from './eviction/usage.js';
 import type { SharedUses } from './eviction/victims.js';
 import { mapSeats, type Seats } from '../base/seats.js';
 import type { RisingClock } from '../base/rising-clock.js';
-
-const ITEMS: LayerCodec<Item> = {
-  prefix: PREFIX.data,
-  prefixEnd: PREFIX_END.data,
-  metadata: ITEM_HEADS,
-  encode: encodeItem,
-  decode: decodeItem,
-};
 
 /** The marks that can be read in the time of looking up one hash. */
 const HASH_LOOKUP_MARKS = 4;
@@ -159,6 +144,7 @@ export class KvState implements KvReader {
   /** Callback for every few milliseconds of long work on this state, so that the replica keeps sending heartbeats. */
   onProgress: (() => void) | undefined;
   readonly #layers: Layers<Item, ItemMemtable>;
+  readonly #strings: StringStore;
   readonly #expiries: Expiries;
   readonly #fieldExpiries: Expiries;
   /** See KvMeta. No command depends on it. */
@@ -174,6 +160,8 @@ export class KvState implements KvReader {
   /** The entry of the active memtable at which `settle` continues. */
   #settleAt = 0;
   #largeValueBytes = 0;
+  /** The number of the active memtable, from 1. */
+  #memtable = 1;
   #hasDeletes = false;
   /** The counts of the frozen memtable, which apply again if its freeze is abandoned. */
   #atFreeze = { largeValueBytes: 0, hasDeletes: false };
@@ -214,7 +202,8 @@ export class KvState implements KvReader {
   ) {
     assert(Number.isSafeInteger(size) && size >= 0, 'a state has a number of keys');
     const cache = cacheBudget && new Cache(cacheBudget, bytesOf);
-    this.#layers = new Layers(base, ITEMS, ItemMemtable, cache, cacheBudget && new MetadataCache(cacheBudget));
+    this.#strings = new StringStore(base, (bytes) => (this.#largeValueBytes += bytes));
+    this.#layers = new Layers(base, this.#strings, ItemMemtable, cache, cacheBudget && new MetadataCache(cacheBudget));
     this.#probe = this.#layers.probe;
     this.#layers.onProgress = () => this.onProgress?.();
     this.#expiries = new Expiries(base, this.#layers, KEY_EXPIRIES);
@@ -496,8 +485,9 @@ export class KvState implements KvReader {
     this.#shownMs = this.#expiryMs;
   }
 
-  get(key: KeyString): Item | undefined {
-    return this.useAt(key, this.#shownMs) ?? undefined;
+  get(key: KeyString, isLazy = false): Item | undefined {
+    const item = this.useAt(key, this.#shownMs);
+    return (isLazy ? item : loaded(item)) ?? undefined;
   }
 
   elementsOf(): ElementStore {
@@ -509,11 +499,11 @@ export class KvState implements KvReader {
   }
 
   has(key: KeyString): boolean {
-    if (this.usage !== null) return this.get(key) !== undefined;
+    if (this.usage !== null) return this.get(key, true) !== undefined;
     return this.#expiries.isEmpty ? this.#layers.has(key) : this.find(key) !== null;
   }
 
-  /** The live item of `key`, or null. */
+  /** The live item of `key`, or null. Like those of `useAt` and `findAt`, the item is lazy (KvReader.get). */
   find(key: KeyString): Item | null {
     return this.findAt(key, this.#shownMs);
   }
@@ -784,10 +774,13 @@ export class KvState implements KvReader {
   #store(entry: number, key: KeyString, item: Item | null): void {
     const { active } = this.#layers;
     const bytes = item === null ? 0 : item.end - item.start;
-    const growth = Math.max(0, bytes - active.valueBytesAt(entry));
+    const pages = item?.pages;
+    // The versions of a paged string are counted together, and pin no log entry.
+    const newBytes = pages?.takeUncountedBytes(this.#memtable) ?? bytes;
+    const growth = Math.max(0, newBytes - (active.isPagedAt(entry) ? 0 : active.valueBytesAt(entry)));
     if (bytes >= COUNTED_VALUE_BYTES) this.#largeValueBytes += growth;
-    // An edited string takes the place of its last version, and pins no log entry.
-    active.writtenBytes += item?.pages === undefined ? key.length + bytes : growth;
+    active.writtenBytes += pages === undefined ? key.length + bytes : growth;
+    if (pages !== undefined && pages.stored !== null) this.#strings.hold(pages.stored, this.#revision);
     active.store(entry, item);
     this.usage?.add(key, item);
     if (item === null) this.#hasDeletes = true;
@@ -904,7 +897,11 @@ export class KvState implements KvReader {
     this.#atFreeze = { largeValueBytes: this.#largeValueBytes, hasDeletes: this.#hasDeletes };
     this.#largeValueBytes = this.#settleAt = 0;
     this.#hasDeletes = false;
-    const items = this.#layers.freeze();
+    this.#memtable++;
+    const { active } = this.#layers;
+    const retainedFrom = this.history?.first ?? Number.POSITIVE_INFINITY;
+    let items = this.#layers.freeze();
+    if (this.level >= PAGED_STRINGS_LEVEL) items = this.#strings.freeze(active, items, this.#revision, retainedFrom);
     return allOf([items, this.#expiries.frozenMarks(), this.#fieldExpiries.frozenMarks(), this.elements.freeze()]);
   }
 
@@ -912,6 +909,7 @@ export class KvState implements KvReader {
     this.#expiries.thaw();
     this.#fieldExpiries.thaw();
     this.#layers.thaw();
+    this.#strings.thaw();
     this.elements.thaw();
   }
 

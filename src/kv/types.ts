@@ -66,8 +66,10 @@ export interface Item extends ValueRef {
   readonly downtimeMs?: number;
   /** The type of a collection, whose value is an internal header (collections/header.ts); absent for a string. */
   readonly type?: CollectionType;
-  /** The value of a large string that was edited. Reading `source` may then copy all of it. */
+  /** The value of a large string that was edited, or is stored in pages. Reading `source` may then read and copy all of it. */
   readonly pages?: PagedString;
+  /** Marks a large string that was read from the checkpoint as one record, and so takes memory that no memtable counts. */
+  readonly isReadWhole?: true;
 }
 
 /** The precondition of a put or delete. If it fails, the result is `unmet` and nothing changes. */
@@ -358,7 +360,8 @@ export interface ListedExpiries {
 
 /** The state after the last applied command. Valid only during the turn in which it was handed out. */
 export interface KvReader {
-  get(key: KeyString): Item | undefined;
+  /** With `isLazy`, a large string is read from disk as far as it is used, which must happen in this turn. */
+  get(key: KeyString, isLazy?: boolean): Item | undefined;
   has(key: KeyString): boolean;
   scan(options: ScanOptions): ScanPage;
   /** The seats of the live keys, for a random draw; absent or null unless all are in local leader-based groups. */

@@ -4,8 +4,9 @@ import { LIMITS } from '../base/limits.js';
 import { Budget, UNLIMITED, WORK } from '../commands/budget.js';
 import { StagedTransaction, type KeysBelow } from '../commands/transaction.js';
 import { asksForPrevious } from '../kv/command-decoder.js';
-import { integerBytes, isInt64, parseInt64 } from '../kv/integer.js';
+import { integerBytes, isInt64 } from '../kv/integer.js';
 import { writesLock } from '../kv/locks.js';
+import { integerIn, LARGE_VALUE_BYTES, loaded, pagedItem, PagedString } from '../kv/paged-string.js';
 import type { Condition, Item, Operation, OperationResult, OperationStatus, ValueRef } from '../kv/types.js';
 
 export interface StagedOperations {
@@ -111,7 +112,7 @@ function succeeded(operation: Operation, outcome: Outcome, before: Item | null, 
   const wantsPrevious = operation.op === 'get' || asksForPrevious(operation);
   return {
     status: outcome.status,
-    previous: wantsPrevious ? before : null,
+    previous: wantsPrevious ? loaded(before) : null,
     integer: outcome.integer,
     revision: outcome.next === undefined ? (0 as Revision) : revision,
   };
@@ -123,7 +124,7 @@ const SKIPPED: OperationResult = { status: 'skipped', previous: null, integer: n
 function failedBatch(count: number, at: number, status: OperationStatus, before: Item | null): OperationResult[] {
   const results = Array.from({ length: count }, () => SKIPPED);
   const shown = before?.type === undefined ? before : { ...before, end: before.start };
-  results[at] = { ...SKIPPED, status, previous: status === 'unmet' || status === 'wrong_type' ? shown : null };
+  results[at] = { ...SKIPPED, status, previous: status === 'unmet' || status === 'wrong_type' ? loaded(shown) : null };
   return results;
 }
 
@@ -192,14 +193,15 @@ export function isMet(condition: Condition | undefined, current: Item | null): b
   }
 }
 
-function hasValue({ source, start, end }: ValueRef, value: Uint8Array): boolean {
-  if (end - start !== value.length) return false;
+function hasValue(item: Item, value: Uint8Array): boolean {
+  if (item.end - item.start !== value.length) return false;
+  const { source, start } = item;
   for (let at = 0; at < value.length; at++) if (source[start + at] !== value[at]) return false;
   return true;
 }
 
 function increment(delta: bigint, current: Item | null, revision: Revision): Outcome {
-  const before = current === null ? 0n : parseInt64(current.source, current.start, current.end);
+  const before = current === null ? 0n : integerIn(current);
   if (before === null) return failure('not_an_integer');
   const sum = before + delta;
   if (!isInt64(sum)) return failure('integer_overflow');
@@ -210,6 +212,11 @@ function append(value: Uint8Array, maxBytes: number, current: Item | null, revis
   const kept = current === null ? 0 : current.end - current.start;
   const length = kept + value.length;
   if (length > maxBytes) return failure('value_would_be_too_large');
+  if (current !== null && length > LARGE_VALUE_BYTES) {
+    const pages = PagedString.of(current, revision).patched(length, [[kept, value]], revision);
+    const next = pagedItem(pages, current.createRevision, revision, current.version + 1, current.expiresAtMs ?? 0);
+    return { status: 'replaced', next: Object.assign(next, { isRaw: true }), integer: length };
+  }
   const joined = new Uint8Array(length);
   if (current !== null) joined.set(current.source.subarray(current.start, current.end));
   joined.set(value, kept);

@@ -87,6 +87,19 @@ export function leaderboards(actions: readonly Action[], setting: Setting = {}):
   return directed(actions, { everyMs: 400, ...setting, expected: 0, clients: 0, knobs, mixed });
 }
 
+/** A small cluster without a read cache that repairs itself, whose only clients edit large strings. */
+export function largeStrings(actions: readonly Action[], setting: Setting = {}): Plan {
+  const clients = [1, 2].map((at) => ({
+    kind: 'large-string' as const,
+    seed: 2 * (setting.seed ?? 1) + at,
+    fromMs: 0,
+    thinkMeanMs: 60,
+  }));
+  const mixed = { isCreated: false, partitions: 1, clocksAheadMs: [0, 0, 0], clients };
+  const knobs = { repairs: true, leaseReads: false, cacheBytes: 0 };
+  return directed(actions, { everyMs: 400, ...setting, expected: 0, clients: 0, knobs, mixed });
+}
+
 /** A small cluster that repairs itself, whose only client fills a cache. The client's seed draws a volatile policy. */
 export function caching(actions: readonly Action[], setting: Setting = {}): Plan {
   const clients = [{ kind: 'cache' as const, seed: 1, fromMs: 0, thinkMeanMs: 40 }];

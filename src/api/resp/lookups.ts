@@ -76,8 +76,8 @@ export class Lookups implements KvReader {
     this.#count(oldValueKey, (oldValue ?? null) !== null);
   }
 
-  get(key: KeyString): Item | undefined {
-    const item = this.#inner.get(key);
+  get(key: KeyString, isLazy?: boolean): Item | undefined {
+    const item = this.#inner.get(key, isLazy);
     this.#count(key, item !== undefined);
     return item;
   }

@@ -263,7 +263,7 @@ export class ReadOrder {
       return connection.fail(slot, notRepeated(error));
     const [key = ''] = this.#keysOf(slot);
     this.#repeat(slot, (_slot, reader, reply) => {
-      if ((withoutUses(() => reader.get(key))?.modRevision ?? Infinity) <= revision)
+      if ((withoutUses(() => reader.get(key, true))?.modRevision ?? Infinity) <= revision)
         connection.serve(slot, reader, reply);
       else connection.fail(slot, notRepeated(error));
     });

@@ -283,7 +283,7 @@ export class Watches implements Watcher {
       return new Refusal(`ERR A connection watches at most ${LIMITS.batchOperations} keys`, 'too_many_operations');
     }
     // The keys are read first: a read that meets a damaged block is repeated.
-    const revisions = new Map([...added].map((key) => [key, reader.get(key)?.modRevision]));
+    const revisions = new Map([...added].map((key) => [key, reader.get(key, true)?.modRevision]));
     let heapBytes = 0;
     for (const key of added) heapBytes += WATCH_BYTES + key.length;
     this.#memory ??= openMemory();
@@ -312,7 +312,7 @@ export class Watches implements Watcher {
   holdIn(reader: KvReader): boolean {
     return [...this.#guards.values()].every(
       ({ condition, key }) =>
-        reader.get(key)?.modRevision === (condition.kind === 'revision' ? condition.revision : undefined),
+        reader.get(key, true)?.modRevision === (condition.kind === 'revision' ? condition.revision : undefined),
     );
   }
 

@@ -68,10 +68,10 @@ export class GroupDisks {
     return diskFull(detail, allowsDeletes);
   }
 
-  /** Counts a request that fits until it shows on the disks, or returns its error. */
-  admit(kind: keyof Room, bytes: number, askedAt = this.rooms.self): KvorumError | null {
+  /** Counts `newBytes` of a request that fits until it shows on the disks, or returns its error. */
+  admit(kind: keyof Room, bytes: number, askedAt = this.rooms.self, newBytes = bytes): KvorumError | null {
     const refusal = this.refusal(kind, bytes, askedAt);
-    if (refusal === null) this.rooms.admit(bytes);
+    if (refusal === null) this.rooms.admit(newBytes);
     return refusal;
   }
 

@@ -1,5 +1,7 @@
-import { directed } from '../directed.js';
+import { directed, largeStrings, type Action } from '../directed.js';
 import type { Mutant } from '../mutant.js';
+
+const CHECKPOINT: Action = ['checkpoint', { target: 'all' }];
 
 /** The state machine, snapshots and answers to clients. */
 export const STATE_MUTANTS: readonly Mutant[] = [
@@ -46,6 +48,30 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     rule: 'X2',
     test: 'test/unit/replica/groups/execution/change-sets.test.ts',
     edits: [{ file: 'src/kv/commit-change-set.js', find: 'orphans.add(oldId);', replace: ';' }],
+  },
+  {
+    name: 'edited-page-not-flushed',
+    title: 'a checkpoint lacks the edits of the first page of a large string',
+    rule: 'S7',
+    plan: largeStrings([CHECKPOINT, CHECKPOINT, CHECKPOINT]),
+    by: ['large-string-exact', 'checkpoint-equivalence'],
+    edits: [
+      { file: 'src/kv/paged-string.js', find: 'editedAt > revision', replace: 'editedAt > revision && number > 0' },
+    ],
+  },
+  {
+    name: 'history-loses-pages',
+    title: 'a checkpoint deletes the pages of a string that the history has not read',
+    rule: 'none',
+    test: 'test/unit/kv/string-store-model.test.ts',
+    edits: [{ file: 'src/kv/string-store.js', find: 'string.whole();', replace: ';' }],
+  },
+  {
+    name: 'dropped-range-keeps-pages',
+    title: 'the pages of deleted strings stay if their tombstones have become a range',
+    rule: 'none',
+    test: 'test/unit/kv/string-store.test.ts',
+    edits: [{ file: 'src/kv/string-store.js', find: '[...marked, ...deleted]', replace: 'marked' }],
   },
   {
     name: 'field-marks-not-flushed',

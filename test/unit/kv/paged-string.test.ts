@@ -6,7 +6,7 @@ const LENGTH_MAX = 200 * PAGE_BYTES;
 
 t.test('every version of a paged string keeps its bytes, whichever are edited or joined later', async (t) => {
   const random = createPrng(1);
-  const versions: (readonly [PagedString, Buffer])[] = [[PagedString.of(null), Buffer.alloc(0)]];
+  const versions: (readonly [PagedString, Buffer])[] = [[PagedString.of(null, 1), Buffer.alloc(0)]];
   const wrong: string[] = [];
   const pick = (): readonly [PagedString, Buffer] =>
     versions[random.between(Math.max(0, versions.length - 4), versions.length - 1)] as [PagedString, Buffer];
@@ -21,7 +21,7 @@ t.test('every version of a paged string keeps its bytes, whichever are edited or
       edited.set(bytes, at);
       return [at, bytes];
     });
-    versions.push([string.patched(length, patches, () => undefined), edited]);
+    versions.push([string.patched(length, patches, step + 1), edited]);
     const [read, expected] = pick();
     const start = random.between(0, expected.length);
     const end = random.between(start, expected.length);
@@ -37,7 +37,7 @@ t.test('every version of a paged string keeps its bytes, whichever are edited or
 t.test('an edit copies each page that it touches once, and the tally has all copies and the growth', async (t) => {
   let pages = 0;
   const patches: Patch[] = [[0, 1], [1, 1], [PAGE_BYTES - 1, Uint8Array.of(1, 1)]]; // prettier-ignore
-  const string = PagedString.of(null).patched(LENGTH_MAX, patches, () => void pages++);
+  const string = PagedString.of(null, 1).patched(LENGTH_MAX, patches, 1, () => void pages++);
   t.strictSame([pages, string.takeNewBytes(), string.takeNewBytes()], [2, LENGTH_MAX + 2 * PAGE_BYTES, 0]);
   string.join();
   string.join();

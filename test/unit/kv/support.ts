@@ -41,10 +41,12 @@ export class MapBase implements KvBase {
 
   /** Writes a checkpoint. */
   flush(frozen: FrozenRecords): void {
+    // Taking the changes may read the last checkpoint.
+    const changes = Array.from(frozen.changes(), ([key, value]): KvChange => [key, value && Uint8Array.from(value)]);
     for (const [start, end] of frozen.dropped) {
       for (const key of this.records.keys()) if (key >= start && (end === null || key < end)) this.records.delete(key);
     }
-    this.write(frozen.changes());
+    this.write(changes);
   }
 }
 

@@ -262,7 +262,7 @@ function readThenWrite(
   };
   const waiter = {
     onReadable: (_token: number, reader: KvReader): void =>
-      exchange.runRead(() => attempt(reader.get(operation.key)?.modRevision ?? null, 1)),
+      exchange.runRead(() => attempt(reader.get(operation.key, true)?.modRevision ?? null, 1)),
     onError: (_token: number, error: KvorumError): void =>
       exchange.run(() => failOrForward(exchange, keyspace, 'write', error)),
   };

@@ -28,7 +28,7 @@ const USAGE = readCommand<string, number | null>({
   prepare: parseUsage,
   keysIn: (key) => [key],
   look: (reader, key) => {
-    const item = reader.get(key);
+    const item = reader.get(key, true);
     return item === undefined ? null : memoryUsage((spec, args) => readCall(reader, spec, args), key, item);
   },
   answer: (out, bytes) => {

@@ -23,7 +23,7 @@ const OBJECT_CALL = callNamed('object');
 
 /** Runs OBJECT as a plain request, whose ENCODING follows the settings of this replica. */
 function readObject(reader: KvReader, args: Arguments, settings: Settings): Reply {
-  const item = args.length === 2 && wordOf(args[0]) === 'encoding' ? reader.get(stringOf(args[1])) : null;
+  const item = args.length === 2 && wordOf(args[0]) === 'encoding' ? reader.get(stringOf(args[1]), true) : null;
   if (item === null) return readCall(reader, OBJECT_CALL, args);
   return item === undefined ? null : latin1ToBytes(settings.encodingOf(reader, stringOf(args[1]), item));
 }

@@ -1,6 +1,9 @@
 import { crc32 } from 'node:zlib';
 import { assert, assertDefined } from '../../../base/assert.js';
 import type { Prng } from '../../../base/prng.js';
+import { encodeItem, isHead, PREFIX } from '../../../kv/records.js';
+import { pageCount, pageRecord } from '../../../kv/stored-string.js';
+import { itemIn } from '../../../kv/string-store.js';
 import { encodeMark } from '../../../storage/checkpoint/mark.js';
 import type {
   CheckpointBranch,
@@ -182,8 +185,29 @@ function* recorded(
   }
 }
 
+/**
+ * Replaces the records of each paged string by the one that holds it whole. The pages depend on when a replica has flushed,
+ * and so does the conversion of an older record.
+ */
+function withWholeStrings(pairs: readonly Pair[]): Iterable<Pair> {
+  const marks = pairs.filter(([name]) => name.startsWith(PREFIX.paged));
+  const records = new Map(pairs);
+  const base = { get: (name: string) => records.get(name), has: (name: string) => records.has(name), range: () => [] };
+  for (const [mark] of marks) {
+    const key = mark.slice(PREFIX.paged.length);
+    const head = records.get(PREFIX.data + key);
+    assert(head !== undefined && isHead(head), 'a marked key has a head');
+    const item = itemIn(base, key, head);
+    records.set(PREFIX.data + key, encodeItem(item));
+    records.delete(mark);
+    for (let page = 0; page < pageCount(item.end); page++) records.delete(pageRecord(key, page));
+  }
+  for (const name of records.keys()) assert(!name.startsWith(PREFIX.page), 'each page belongs to a marked string');
+  return records;
+}
+
 function digestOf(mark: CheckpointMark, pairs: readonly Pair[]): number {
   let digest = crc32(encodeMark(mark));
-  for (const [key, value] of pairs) digest = crc32(value, crc32(`${key.length} ${key}`, digest));
+  for (const [key, value] of withWholeStrings(pairs)) digest = crc32(value, crc32(`${key.length} ${key}`, digest));
   return digest;
 }

@@ -10,7 +10,8 @@ import { itemRecords } from '../../../kv/dotted/records.js';
 import { LOCK_MARK_LEVEL } from '../../../kv/feature-level.js';
 import { holdsLock, prolonged } from '../../../kv/locks.js';
 import { IMPORT_MODE, privateItem, REWIND, rewindStateOf } from '../../../kv/private-records.js';
-import { decodeItem, decodeMeta, PREFIX } from '../../../kv/records.js';
+import { decodeMeta, PREFIX } from '../../../kv/records.js';
+import { itemIn } from '../../../kv/string-store.js';
 import type { KeyString, Item } from '../../../kv/types.js';
 import type { BackupItem } from '../../../transfer/backup/format/items.js';
 import { SnapshotChunkReader } from '../../../storage/checkpoint/snapshot-chunks.js';
@@ -48,7 +49,7 @@ export function copyOfOrdered(source: SnapshotSource | null, group: GroupId): St
   const unmarked = level >= LOCK_MARK_LEVEL ? unmarkedRevision : Number.POSITIVE_INFINITY;
   const base = assertDefined(source.reader, 'a snapshot of pairs has a reader');
   const decode = (key: KeyString, record: Uint8Array): CopiedKey => {
-    const item = prolonged(decodeItem(key, record), downtimeMs);
+    const item = prolonged(itemIn(base, key, record), downtimeMs);
     return copiedKey(key, item, unmarked, () => collectionIn(base, key, item));
   };
   const moving: StateCopy['moving'] = () =>
@@ -103,6 +104,8 @@ class RecordCopy implements StateCopy {
   readonly #prefix: string;
   readonly #decode: Decode;
   #isPast = false;
+  /** The rest of the last chunk, last record first. A short record may be the head of a large string. */
+  readonly #records: (readonly [KeyString, Uint8Array])[] = [];
 
   constructor(source: SnapshotSource, { history, keys, revision }: CopyFacts, prefix: string, decode: Decode) {
     this.#source = source;
@@ -114,16 +117,29 @@ class RecordCopy implements StateCopy {
   }
 
   next(maxBytes: number): readonly CopiedKey[] | null {
-    const chunk = this.#isPast ? null : this.#source.next(maxBytes);
-    if (chunk === null) return null;
+    if (this.#records.length === 0 && !this.#readChunk(maxBytes)) return null;
     const items: CopiedKey[] = [];
-    this.#reader.read(chunk, (key, record) => {
-      if (key.startsWith(this.#prefix)) {
-        const item = this.#decode(key.slice(this.#prefix.length), record);
-        if (item !== null) items.push(item);
-      } else if (key > this.#prefix) this.#isPast = true; // Records are sorted, so no item follows.
-    });
+    for (let bytes = 0; bytes <= maxBytes;) {
+      const next = this.#records.pop();
+      if (next === undefined) break;
+      const item = this.#decode(...next);
+      if (item === null) continue;
+      items.push(item);
+      if ('values' in item) for (const { end, start } of item.values) bytes += end - start;
+    }
     return items;
+  }
+
+  /** Returns false at the end of the items. */
+  #readChunk(maxBytes: number): boolean {
+    const chunk = this.#isPast ? null : this.#source.next(maxBytes);
+    if (chunk === null) return false;
+    this.#reader.read(chunk, (key, record) => {
+      if (key.startsWith(this.#prefix)) this.#records.push([key.slice(this.#prefix.length), record]);
+      else if (key > this.#prefix) this.#isPast = true; // Records are sorted, so no item follows.
+    });
+    this.#records.reverse();
+    return true;
   }
 
   close(): void {

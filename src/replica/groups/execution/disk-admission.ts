@@ -8,6 +8,7 @@ import { prefixOf } from '../../../kv/collections/elements.js';
 import { collectionId, PACKED } from '../../../kv/collections/header.js';
 import { RECORD_BYTES } from '../../../kv/memtable.js';
 import { PROGRESS_CHANGES } from '../../../kv/overlay.js';
+import { STORED_PAGE_BYTES } from '../../../kv/stored-string.js';
 import type { CallRequest, Item } from '../../../kv/types.js';
 import type { Room } from '../../../storage/disk-space.js';
 import type { GroupDisks } from '../../disks/group-disks.js';
@@ -54,8 +55,21 @@ export function admitStaged(disks: GroupDisks, stored: Stored, request: StagedRe
   const { askedAt, hasScripts, receiptBytes, tx } = request;
   const writtenBytes = tx.hasChanges ? writtenBytesOf(tx) : 0;
   const bytes = bytesOfCalls(tx.done) + writtenBytes + receiptBytes;
-  if (disks.fits('writeBytes', bytes, askedAt)) return disks.admit('writeBytes', bytes, askedAt);
-  return disks.admit(roomFor(tx, stored, hasScripts), bytes, askedAt);
+  const room = disks.fits('writeBytes', bytes, askedAt) ? 'writeBytes' : roomFor(tx, stored, hasScripts);
+  return disks.admit(room, bytes, askedAt, bytes - sharedBytesOf(tx));
+}
+
+/**
+ * The bytes of paged strings that earlier versions have, too. A flush writes them at most once, so a stream of edits or
+ * renames must not use up the room with them.
+ */
+function sharedBytesOf({ changes }: Staged): number {
+  let bytes = 0;
+  for (const item of changes.values()) {
+    if (item?.pages === undefined) continue;
+    bytes += Math.max(0, item.pages.length - item.pages.bytesTakenAt(item.modRevision) - STORED_PAGE_BYTES);
+  }
+  return bytes;
 }
 
 /**

@@ -51,8 +51,8 @@ export class MergedReader implements KvReader {
     return this.parts.get(this.#partitionOf(key));
   }
 
-  get(key: KeyString): Item | undefined {
-    return this.#of(key)?.get(key);
+  get(key: KeyString, isLazy?: boolean): Item | undefined {
+    return this.#of(key)?.get(key, isLazy);
   }
 
   has(key: KeyString): boolean {

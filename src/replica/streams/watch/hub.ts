@@ -116,6 +116,10 @@ export class WatchHub {
     const touched = new Set<Watching>();
     for (; this.#next <= feed.last; this.#next = after(this.#next)) {
       for (const [group, changes] of this.#current.split(feed.at(this.#next))) {
+        if (!loadValues(changes)) {
+          for (const watching of Array.from(group)) this.#compacted(watching);
+          continue;
+        }
         for (const watching of group) {
           if (this.#next < watching.next) continue;
           watching.watcher.onChanges(changes, this.#next);
@@ -170,7 +174,7 @@ export class WatchHub {
     const end = Math.min(this.#next, watching.next + REVISIONS_PER_TURN);
     for (let bytes = 0; watching.next < end && bytes < BYTES_PER_TURN; watching.next = after(watching.next)) {
       const changes = this.#read(watching.next)?.filter(({ key }) => matches(filter, key));
-      if (changes === undefined) return this.#compacted(watching);
+      if (changes === undefined || !loadValues(changes)) return this.#compacted(watching);
       if (watching.next === this.#feed.flushes?.kept?.revision) {
         if (!this.#sendFlushed(watching, changes)) return this.#compacted(watching);
         if (watching.unsent !== '') break;
@@ -225,6 +229,16 @@ export class WatchHub {
     if (this.#all.size > 0) return;
     this.#stopListening?.();
     this.#stopListening = null;
+  }
+}
+
+/** Reads the values that are still on disk, since a watcher may keep its changes. Returns false if the checkpoint is closed or damaged. */
+function loadValues(changes: readonly Change[]): boolean {
+  try {
+    for (const { item } of changes) item?.pages?.load();
+    return true;
+  } catch {
+    return false; // The store reports its own damage.
   }
 }
 

@@ -1,5 +1,6 @@
 import type { Reply } from '../../../../commands/index.js';
 import { isError } from '../../../../commands/replies.js';
+import { STORED_PAGE_BYTES } from '../../../../kv/stored-string.js';
 import type { HistoryId } from '../../checks/mixed/ledger.js';
 import { shuffled } from '../../plan/nemesis/stage.js';
 import { chance, pick } from '../../plan/random.js';
@@ -8,10 +9,12 @@ import type { Words } from '../collection-calls.js';
 import { TAGS, type ClientParts, type MixedClient } from './client.js';
 import { isUnknown, reconnecting, shown, type RedisConnection } from './redis.js';
 
-/** Each write of a pipeline has a cell of its own, and many cells span two pages. */
+/** Each write of a pipeline has a cell of its own. The cells surround the bounds of the three pages in the checkpoint. */
 const CELL_BYTES = 300;
-const CELLS = Array.from({ length: 20 }, (_, at) => at * CELL_BYTES);
-const FIRST_BYTES = CELLS.length * CELL_BYTES;
+const CELLS = [1, 2].flatMap((page) =>
+  Array.from({ length: 10 }, (_, at) => page * STORED_PAGE_BYTES + (at - 7.5) * CELL_BYTES),
+);
+const FIRST_BYTES = Math.max(...CELLS) + CELL_BYTES;
 
 /** Idempotent, since its own outcome may be unknown. */
 const FENCE = `
@@ -33,7 +36,7 @@ function written(value: string, [at, text]: Write): string {
 }
 
 /**
- * Owns a string that is large enough to be edited by pages, and compares every reply with a model. After an unknown
+ * Owns a string that is large enough to be stored in pages, and compares every reply with a model. After an unknown
  * outcome the client renames the key, which puts it out of reach of late writes, and reads which writes have happened.
  */
 export class LargeStringClient implements MixedClient {
@@ -72,6 +75,8 @@ export class LargeStringClient implements MixedClient {
       [this.#history, this.#value, this.#unknown] = [redis.history, '', []];
       this.#generation += 2; // A late fence may still create the next key.
     }
+    // An empty write makes the client rename the key without a fault, too.
+    if (this.#value !== '' && chance(this.#parts.prng, 0.05)) this.#unknown.push([0, '']);
     if (this.#unknown.length > 0 && !(await this.#fence(redis))) return false;
     const steps = this.#drawSteps();
     if (readsAll) steps.push({ words: ['get', this.#keyOf()], expected: (value) => value });
@@ -170,8 +175,9 @@ export class LargeStringClient implements MixedClient {
   }
 
   #drawRead(): Step {
-    const [key, at] = [this.#keyOf(), this.#parts.prng.between(0, FIRST_BYTES)];
-    return pick<Step>(this.#parts.prng, [
+    const { prng } = this.#parts;
+    const [key, at] = [this.#keyOf(), pick(prng, CELLS) + prng.between(0, CELL_BYTES)];
+    return pick<Step>(prng, [
       { words: ['getrange', key, `${at}`, `${at + 1499}`], expected: (value) => value.slice(at, at + 1500) },
       { words: ['getbit', key, `${8 * at + 7}`], expected: (value) => value.charCodeAt(at) & 1 },
       { words: ['strlen', key], expected: ({ length }) => length },
