@@ -19,7 +19,7 @@ export function memberIdentity(member: Uint8Array, meter: Meter): string {
 }
 
 /** The heap of an identity with its entry in a Map or Set. */
-export function identityHeapBytes({ length }: string | Uint8Array): number {
+export function identityHeapBytes({ length }: { readonly length: number }): number {
   return HEAP.entry + HEAP.string + length;
 }
 
@@ -45,20 +45,21 @@ export class MemberNumbers {
     return this.#size;
   }
 
-  /** The number of a member; the previous `size` if the member is new. */
-  numberOf(member: Uint8Array): number {
+  /** The number of the member in a span of `source`; the previous `size` if the member is new. */
+  numberOf(source: Uint8Array, start = 0, end = source.length): number {
     const meter = this.#meter;
-    if (member.length <= TABLE.memberBytes) {
-      meter.chargeLocal(LOOKUP_WORK + Math.floor(member.length / HASHED_BYTES_PER_UNIT));
-      const entry = this.#table.find(this.#probe.setBytes(member, 0, member.length));
+    const length = end - start;
+    if (length <= TABLE.memberBytes) {
+      meter.chargeLocal(LOOKUP_WORK + Math.floor(length / HASHED_BYTES_PER_UNIT));
+      const entry = this.#table.find(this.#probe.setBytes(source, start, end));
       if (entry >= 0) return this.#numbers[entry] as number;
       if (this.#table.size < TABLE.members) {
-        meter.hold(identityHeapBytes(member));
+        meter.hold(identityHeapBytes({ length }));
         this.#numbers[this.#table.add(this.#probe)] = this.#size;
         return this.#size++;
       }
     }
-    const identity = memberIdentity(member, meter);
+    const identity = memberIdentity(source.subarray(start, end), meter);
     const known = this.#others.get(identity);
     if (known !== undefined) return known;
     meter.hold(identityHeapBytes(identity));

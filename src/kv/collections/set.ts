@@ -20,6 +20,7 @@ import { parseInt64 } from '../integer.js';
 import type { ValueRef } from '../types.js';
 import type { Collection, SubKey } from './collection.js';
 import type { ElementSink } from './element-sink.js';
+import { MemberNumbers } from './member-identity.js';
 import {
   chargeKept,
   ELEMENT_BYTES_MAX_FIELD,
@@ -158,12 +159,10 @@ function subKeysOf({ text }: Chunk): SubKey[] {
   return subKeys;
 }
 
-/** Adds a sub-key to the working set of a union or difference. Returns true if it is new. */
-function remember(meter: Meter, subKeys: Map<SubKey, true>, subKey: SubKey): boolean {
+/** Adds a sub-key to the working set of a difference. */
+function remember(meter: Meter, subKeys: Map<SubKey, true>, subKey: SubKey): void {
   meter.chargeLocal(SURCHARGE.remember);
-  const isNew = addNew(subKeys, subKey);
-  if (isNew) meter.hold(REMEMBERED_HEAP_BYTES + subKey.length);
-  return isNew;
+  if (addNew(subKeys, subKey)) meter.hold(REMEMBERED_HEAP_BYTES + subKey.length);
 }
 
 export class MemberSet {
@@ -303,7 +302,7 @@ export class MemberSet {
 
   /** Yields all members in bounded pages; those of a small set of integers in numeric order, as Redis keeps them. */
   *pages(): MemberPages {
-    for (const page of inPages(this.#members(() => true))) yield this.#isIntset ? inIntsetOrder(page) : page;
+    for (const page of inPages(this.#members())) yield this.#isIntset ? inIntsetOrder(page) : page;
   }
 
   /** Passes all members to `sink`, in the order of `pages`. */
@@ -364,8 +363,8 @@ export class MemberSet {
       yield* subKeysOf(readChunk(this.collection, number));
   }
 
-  *#members(accepts: (subKey: SubKey) => boolean): Generator<Uint8Array> {
-    for (const subKey of this.#subKeys()) if (accepts(subKey)) yield this.#table.memberAt(subKey);
+  *#members(): Generator<Uint8Array> {
+    for (const subKey of this.#subKeys()) yield this.#table.memberAt(subKey);
   }
 
   // A member has the same sub-key in every set, so the operations below compare sub-keys, and never hash a member.
@@ -416,12 +415,13 @@ export class MemberSet {
   }
 
   static *union(sets: readonly MemberSet[]): Generator<Uint8Array> {
-    const seen = new SegmentedMap<SubKey, true>();
+    const seen = sets.length > 1 ? new MemberNumbers((sets[0] as MemberSet).collection) : null;
     for (const set of sets) {
-      yield* set.#members((subKey) => {
+      for (const subKey of set.#subKeySpans()) {
         set.collection.charge(REMEMBER_WORK);
-        return sets.length === 1 || remember(set.collection, seen, subKey);
-      });
+        const isNew = seen === null || seen.size === seen.numberOf(subKey.source, subKey.start, subKey.end);
+        if (isNew) yield set.#table.memberIn(subKey);
+      }
     }
   }
 

@@ -51,27 +51,30 @@ t.test('a small store is one file, holds no descriptor, and never merges', async
   t.equal(fs.operations, operations, 'a startup needs no fsync');
 });
 
-t.test('a startup reads no table, a missing key no block, and the present keys of a block share one read', async (t) => {
-  const fs = new CountingDisk();
-  const first = openStore(fs, { tuning: SCALED }).store;
-  for (let run = 0; run < 4; run++)
-    await first.write(
-      markAt(run + 1),
-      changesIn(0, 2000).filter((_, at) => at % 8 === run),
-    );
-  await first.close();
-  fs.reads = 0;
-  const { host, store } = openStore(fs, { tuning: SCALED });
-  t.strictSame([fs.reads, host.stats.memoryBytes, host.stats.runs], [1, 0, 4]);
-  contentOf(store);
-  const keys = changesIn(0, 2000).map(([key]) => key);
-  const missed = readsOf(fs, () => keys.filter((_, at) => at % 8 >= 4).map((key) => store.get(key)));
-  t.ok(missed < 50, `${missed} false positives in 4,000 probes`);
-  const found = readsOf(fs, () => keys.filter((_, at) => at % 8 < 4).map((key) => store.get(key)));
-  t.ok(found + missed >= 250 && found < 280, `${found} reads for 1,000 keys in 250 blocks`);
-  t.equal(store.get(keyAt(0))?.buffer.byteLength, VALUE.length, 'a value pins no read buffer');
-  t.ok(host.stats.memoryBytes > 0 && host.stats.memoryBytes < 0.1 * store.bytes, 'indexes are counted');
-});
+t.test(
+  'a startup reads no table, a missing key no block, and the present keys of a block share one read',
+  async (t) => {
+    const fs = new CountingDisk();
+    const first = openStore(fs, { tuning: SCALED }).store;
+    for (let run = 0; run < 4; run++)
+      await first.write(
+        markAt(run + 1),
+        changesIn(0, 2000).filter((_, at) => at % 8 === run),
+      );
+    await first.close();
+    fs.reads = 0;
+    const { host, store } = openStore(fs, { tuning: SCALED });
+    t.strictSame([fs.reads, host.stats.memoryBytes, host.stats.runs], [1, 0, 4]);
+    contentOf(store);
+    const keys = changesIn(0, 2000).map(([key]) => key);
+    const missed = readsOf(fs, () => keys.filter((_, at) => at % 8 >= 4).map((key) => store.get(key)));
+    t.ok(missed < 50, `${missed} false positives in 4,000 probes`);
+    const found = readsOf(fs, () => keys.filter((_, at) => at % 8 < 4).map((key) => store.get(key)));
+    t.ok(found + missed >= 250 && found < 280, `${found} reads for 1,000 keys in 250 blocks`);
+    t.equal(store.get(keyAt(0))?.buffer.byteLength, VALUE.length, 'a value pins no read buffer');
+    t.ok(host.stats.memoryBytes > 0 && host.stats.memoryBytes < 0.1 * store.bytes, 'indexes are counted');
+  },
+);
 
 t.test('random writes: bounded write amplification, and bounded space at every moment', async (t) => {
   const fs = new CountingDisk();
