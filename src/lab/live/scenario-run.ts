@@ -74,7 +74,7 @@ export class ScenarioRun {
   readonly #clients = new Map<string, RecordingClient>();
   /** The context of the siblings that a client has last read, by client and key. */
   readonly #contexts = new Map<string, string>();
-  /** The median latency of each `put`, by key. */
+  /** The lowest latency of each `put`, by key. A busy machine distorts it less than the median. */
   readonly #latenciesMs = new Map<string, number>();
   #state: RunDocument['state'] = 'preparing';
   #error: string | null = null;
@@ -194,9 +194,10 @@ export class ScenarioRun {
     if (action.slower_than === undefined) return text;
     const otherMs = this.#latenciesMs.get(action.slower_than);
     if (otherMs === undefined) throw unexpected(`No earlier put has written ${action.slower_than}`);
-    const other = `than the ${duration(otherMs)} of ${action.slower_than}`;
-    if ((this.#latenciesMs.get(action.put) ?? 0) > otherMs) return `${text}, more ${other}`;
-    throw unexpected(`${text}, no more ${other}`);
+    const ownMs = this.#latenciesMs.get(action.put) ?? 0;
+    const compared = `${text}; the fastest took ${duration(ownMs)}, and that of ${action.slower_than} ${duration(otherMs)}`;
+    if (ownMs > otherMs) return compared;
+    throw unexpected(compared);
   }
 
   async #count({ at, by, count: name, in: keyspace, times = 1 }: CountAction): Promise<string> {
@@ -280,7 +281,7 @@ export class ScenarioRun {
       latenciesMs.push(performance.now() - startMs);
     }
     const medianMs = latenciesMs.sort((one, other) => one - other)[latenciesMs.length >> 1] ?? 0;
-    if ('put' in action) this.#latenciesMs.set(name, medianMs);
+    if ('put' in action) this.#latenciesMs.set(name, Math.min(...latenciesMs));
     return `acknowledged ${times === undefined ? 'after' : 'with a median latency of'} ${duration(medianMs)}`;
   }
 

@@ -40,7 +40,7 @@ interface RequestAction {
 export interface PutAction extends RequestAction {
   readonly put: string;
   readonly value: string;
-  /** The key of an earlier `put`, whose median latency this one must exceed. */
+  /** The key of an earlier `put`, whose lowest latency all of these writes must exceed. */
   readonly slower_than?: string;
 }
 

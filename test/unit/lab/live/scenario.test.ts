@@ -83,7 +83,7 @@ t.test('a run fails at the first expectation that is not met', async (t) => {
     [[{ ...put, fails: true }], /a answered the request for k, which was to fail/],
     [[{ ...get, meanwhile: 'heal' }], /without waiting for: heal/],
     [[put, get, { verdict: 'linearizable', in: 'raft' }], /not linearizable: unwritten value/],
-    [[{ ...put, slower_than: 'k' }], /, no more than the \d+ ms of k$/],
+    [[{ ...put, slower_than: 'k' }], /; the fastest took (.+), and that of k \1$/],
     [[put, { verdict: 'linearizable', in: 'raft', finds: 'stale read' }], /finds no stale read/],
   ] as const satisfies readonly (readonly [readonly Action[], RegExp])[]) {
     const applied: string[] = [];
