@@ -3,8 +3,10 @@ import type { Clock } from '../../base/clock.js';
 import type { Phases } from '../../base/load-view.js';
 import type { Scheduler } from '../../base/scheduler.js';
 
-/** The interval of the timer whose lag shows a stall of the event loop, and the shortest stall. */
-const BEAT_MS = 2;
+/** The interval of the timer whose lag shows a stall of the event loop. Each wake-up costs processor time. */
+const BEAT_MS = 4;
+/** The shortest stall or append that is recorded. */
+const SPAN_MS_MIN = 2;
 /** The stalls and appends that are kept: at least four seconds of them. Beyond that, the shorter half is dropped. */
 const SPANS_MAX = 2048;
 /** The age at which a span is dropped then, because no request waits that long. */
@@ -84,7 +86,7 @@ export class Timeline {
     const { clock, scheduler } = this.#options;
     const [startMs, endMs] = [this.#dueMs, clock.monotonicMs()];
     this.#dueMs = endMs + BEAT_MS;
-    if (endMs - startMs < BEAT_MS) return;
+    if (endMs - startMs < SPAN_MS_MIN) return;
     this.#stalls = record(this.#stalls, { startMs, endMs });
     this.#unreadSinceMs = startMs;
     scheduler.nextTurn(() => (this.#unreadSinceMs = null));
@@ -93,13 +95,13 @@ export class Timeline {
   /** Notes an append to the WAL that has just become durable. */
   onAppended(tookMs: number): void {
     const endMs = this.#options.clock.monotonicMs();
-    if (tookMs >= BEAT_MS) this.#appends = record(this.#appends, { startMs: endMs - tookMs, endMs });
+    if (tookMs >= SPAN_MS_MIN) this.#appends = record(this.#appends, { startMs: endMs - tookMs, endMs });
   }
 
   /** For how long bytes that are read now may have waited in their socket. */
   unreadMs(nowMs: number): number {
     const unreadMs = nowMs - (this.#unreadSinceMs ?? this.#dueMs);
-    return unreadMs < BEAT_MS ? 0 : unreadMs;
+    return unreadMs < SPAN_MS_MIN ? 0 : unreadMs;
   }
 
   /** Divides a wait that has ended. Each cause gets what the more certain ones have left; the rest is due to other replicas. */
