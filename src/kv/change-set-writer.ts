@@ -63,6 +63,8 @@ export class ChangeSetWriter {
     this.#collections[index] = item?.type === undefined ? null : item;
     writer.varint(index);
     if (item === null) return writer.byte(KIND.deleted);
+    // Members store the value whole, so their next flush replaces all pages, which later predicted versions would still need.
+    item.pages?.load();
     const { createRevision, end, expiresAtMs, modRevision, source, start } = item;
     const flags = (createRevision === modRevision ? FLAG.created : 0) | (expiresAtMs === undefined ? 0 : FLAG.expires);
     writer.head(kindOf(item) | flags, item.version);

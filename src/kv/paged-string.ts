@@ -57,7 +57,11 @@ export class PagedString {
 
   /** The value of a key's current item, or the empty string, for the command that takes `revision`. */
   static of(item: Item | null, revision: number): PagedString {
-    if (item?.pages !== undefined) return item.pages;
+    if (item?.pages !== undefined) {
+      const { pages } = item;
+      const stored = pages.stored?.forWriting() ?? null;
+      return stored === null || stored === pages.stored ? pages : PagedString.over(stored, pages.#since);
+    }
     const view = item?.source.subarray(item.start, item.end) ?? NO_BYTES;
     // Later versions outlive the memtable that accounts for the log entry around the value.
     const base = 2 * view.length < view.buffer.byteLength ? new Uint8Array(view) : view;
@@ -101,8 +105,9 @@ export class PagedString {
     return (this.#base ??= (this.stored as StoredString).whole());
   }
 
-  /** All bytes. The first call after an edit copies them. */
+  /** All bytes. The first call after an edit copies them, and so does each call while the unread ones find no room. */
   join(): Uint8Array {
+    if (this.stored?.keepsWhole() === false) return this.readOnce();
     const base = this.load();
     if (this.isJoined) return base;
     this.#base = this.#copy(0, this.length);
@@ -147,7 +152,7 @@ export class PagedString {
     if (offset >= this.length) return undefined;
     const edited = this.#page(Math.floor(offset / PAGE_BYTES))?.[offset % PAGE_BYTES];
     if (edited !== undefined || this.#base !== null) return edited ?? this.#base?.[offset] ?? 0;
-    return this.stored?.page(Math.floor(offset / STORED_PAGE_BYTES))[offset % STORED_PAGE_BYTES] ?? 0;
+    return this.stored?.peek(Math.floor(offset / STORED_PAGE_BYTES))[offset % STORED_PAGE_BYTES] ?? 0;
   }
 
   #copyBase(target: Uint8Array, start: number): void {
@@ -282,8 +287,7 @@ export function pagedItem(
 
 /** Returns an item that may be kept beyond the turn: the next checkpoint may replace the pages that it has not read. */
 export function loaded<T extends Item | null>(item: T): T {
-  item?.pages?.load();
-  return item;
+  return item?.pages?.stored?.keepsWhole() === false ? { ...item } : item;
 }
 
 /** The length of a string; 0 for an absent one. Like the following functions, it joins no pages. */

@@ -29,8 +29,13 @@ export function pageCount(length: number): number {
   return Math.ceil(length / STORED_PAGE_BYTES);
 }
 
+/** The bytes that readers may still leave in the written strings of one group. */
+export interface ReadRoom {
+  bytes: number;
+}
+
 /**
- * The value that a key had in the checkpoint at one revision. Each page is read once, when it is first needed. A later
+ * The value that a key had in the checkpoint at one revision. Each page is read when it is first needed. A later
  * checkpoint may replace pages, so whoever holds the string beyond the turn must have read those before (StringStore).
  */
 export class StoredString {
@@ -44,17 +49,50 @@ export class StoredString {
   onRead: ((string: StoredString, bytes: number) => void) | null = null;
   readonly #base: KvBase;
   readonly #revision: Revision;
+  readonly #room: ReadRoom;
+  /** True once a command has based a version on this value. No cache can evict it from a transaction or a memtable. */
+  #isWritten = false;
   #pages: (Uint8Array | undefined)[] = [];
   #whole: Uint8Array | null = null;
 
-  constructor(base: KvBase, key: KeyString, length: number, revision: Revision) {
+  constructor(base: KvBase, key: KeyString, length: number, revision: Revision, room: ReadRoom) {
     this.#base = base;
+    this.#room = room;
     this.key = key;
     this.length = length;
     this.#revision = revision;
   }
 
-  /** The bytes of a page, which zeros follow if it is short. */
+  /** Returns the value as the base of a written version: without its read pages, if those exceed the room. */
+  forWriting(): StoredString {
+    if (this.#isWritten) return this;
+    this.#isWritten = this.#mayKeep(this.readBytes, true);
+    if (this.#isWritten) return this;
+    return new StoredString(this.#base, this.key, this.length, this.#revision, this.#room).forWriting();
+  }
+
+  /** Takes `bytes` from the room if they count against it. Returns false if they do not fit. */
+  #mayKeep(bytes: number, counts = this.#isWritten): boolean {
+    if (!counts) return true;
+    if (bytes > this.#room.bytes) return false;
+    this.#room.bytes -= bytes;
+    return true;
+  }
+
+  /** Keeps all bytes for a reader, if there is room. Returns true if they are in memory. */
+  keepsWhole(): boolean {
+    if (!this.#mayKeep(this.length - this.readBytes)) return false;
+    this.whole();
+    return true;
+  }
+
+  /** Like `page`, for a reader. Without room the page is not kept, and is valid until the next read. */
+  peek(number: number): Uint8Array {
+    const isUnread = this.#whole === null && number < pageCount(this.length) && this.#pages[number] === undefined;
+    return isUnread && !this.#mayKeep(STORED_PAGE_BYTES) ? this.#borrow(number) : this.page(number);
+  }
+
+  /** Reads and keeps the bytes of a page, which zeros follow if it is short. */
   page(number: number): Uint8Array {
     const start = number * STORED_PAGE_BYTES;
     if (start >= this.length) return NO_BYTES;
@@ -71,7 +109,7 @@ export class StoredString {
   copyTo(target: Uint8Array, start: number): void {
     const end = Math.min(this.length, start + target.length);
     for (let from = start - (start % STORED_PAGE_BYTES); from < end; from += STORED_PAGE_BYTES) {
-      const part = this.page(from / STORED_PAGE_BYTES).subarray(Math.max(0, start - from), end - from);
+      const part = this.peek(from / STORED_PAGE_BYTES).subarray(Math.max(0, start - from), end - from);
       target.set(part, Math.max(0, from - start));
     }
   }

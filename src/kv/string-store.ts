@@ -21,11 +21,21 @@ import {
   type KvChange,
   type KvRange,
 } from './records.js';
-import { pageCount, pageRecord, STORED_PAGE_BYTES, StoredString, UNPAGED_BYTES_MAX } from './stored-string.js';
+import {
+  pageCount,
+  pageRecord,
+  STORED_PAGE_BYTES,
+  StoredString,
+  UNPAGED_BYTES_MAX,
+  type ReadRoom,
+} from './stored-string.js';
 import type { Item, KeyString } from './types.js';
 
 /** The marks that a flush lists, in about a millisecond. With more of them, it looks for the mark of each changed key. */
 const LISTED_MARKS_MAX = 1024;
+
+/** The bytes that readers may leave in the strings of a memtable. No read starts a flush, and one script may read any number. */
+export const READ_ROOM_BYTES = 32 * 1024 * 1024;
 
 const ALL_PAGES: readonly KvRange[] = [
   [PREFIX.paged, PREFIX_END.paged],
@@ -33,13 +43,13 @@ const ALL_PAGES: readonly KvRange[] = [
 ];
 
 /** Decodes the record of a key. The value of a paged string is read from `base` when it is needed. */
-export function itemIn(base: KvBase, key: KeyString, record: Uint8Array): Item {
+export function itemIn(base: KvBase, key: KeyString, record: Uint8Array, room: ReadRoom = { bytes: 0 }): Item {
   if (!isHead(record)) {
     const item = decodeItem(key, record);
     return record.length > UNPAGED_BYTES_MAX && item.type === undefined ? { ...item, isReadWhole: true } : item;
   }
   const { createRevision, expiresAtMs = 0, length, modRevision, version } = decodeHead(key, record);
-  const pages = PagedString.over(new StoredString(base, key, length, modRevision), modRevision);
+  const pages = PagedString.over(new StoredString(base, key, length, modRevision, room), modRevision);
   return pagedItem(pages, createRevision, modRevision, version, expiresAtMs);
 }
 
@@ -57,6 +67,7 @@ export class StringStore implements LayerCodec<Item> {
   readonly #base: KvBase;
   readonly #onRead: StoredString['onRead'];
   readonly #probe = new KeyProbe();
+  readonly #room: ReadRoom = { bytes: READ_ROOM_BYTES };
   /** The stored values on which the versions in the history and the memtables are based, by key. */
   readonly #held = new Map<KeyString, StoredString[]>();
   /** True if the frozen state has the feature level for pages. */
@@ -79,7 +90,7 @@ export class StringStore implements LayerCodec<Item> {
   }
 
   decode(key: KeyString, record: Uint8Array): Item {
-    return itemIn(this.#base, key, record);
+    return itemIn(this.#base, key, record, this.#room);
   }
 
   /** Notes that the version of `revision` is based on a stored value, which must stay readable while the history has it. */
@@ -101,6 +112,7 @@ export class StringStore implements LayerCodec<Item> {
   /** Forgets the strings that neither the history nor the active memtable has, once the flush is durable. */
   thaw(): void {
     this.#flushedRevision = this.#frozenRevision;
+    this.#room.bytes = READ_ROOM_BYTES;
     const keptFrom = Math.min(this.#retainedFrom, this.#flushedRevision + 1);
     for (const [key, strings] of this.#held) {
       for (const string of strings) if (string.writtenAt < keptFrom) string.writtenAt = 0;

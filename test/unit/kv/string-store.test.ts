@@ -3,10 +3,11 @@ import assert from 'node:assert/strict';
 import t from 'tap';
 import type { GroupId, Revision } from '../../../src/base/brand.js';
 import { valueOf } from '../../../src/commands/arguments.js';
-import { Budget, BudgetExceeded, limitsOf } from '../../../src/commands/budget.js';
+import { Budget, BudgetExceeded, limitsOf, UNLIMITED } from '../../../src/commands/budget.js';
 import { readCall } from '../../../src/commands/read.js';
 import { callNamed, runCall } from '../../../src/commands/table.js';
 import { StagedTransaction } from '../../../src/commands/transaction.js';
+import { ChangeSetWriter } from '../../../src/kv/change-set-writer.js';
 import { contained } from '../../../src/kv/containment.js';
 import { PAGED_STRINGS_LEVEL } from '../../../src/kv/feature-level.js';
 import { ChangeHistory, type Change } from '../../../src/kv/history.js';
@@ -14,6 +15,7 @@ import { encodeMeta, FRESH, PREFIX, PREFIX_END } from '../../../src/kv/records.j
 import { keysOfRecords, recordsOfPart } from '../../../src/kv/split.js';
 import { KvState } from '../../../src/kv/state.js';
 import { pageRecord, STORED_PAGE_BYTES } from '../../../src/kv/stored-string.js';
+import { READ_ROOM_BYTES } from '../../../src/kv/string-store.js';
 import type { Operation } from '../../../src/kv/types.js';
 import type { ChangeFeed } from '../../../src/replica/change-feed.js';
 import { GroupDisks } from '../../../src/replica/disks/group-disks.js';
@@ -158,6 +160,68 @@ t.test('a transaction stages no value for an expiry, unless it has to read the v
   expireAll(made);
   const unpaged = await stored(keys, VALUE, PAGED_STRINGS_LEVEL - 1);
   assert.throws(() => expireAll(unpaged), BudgetExceeded);
+});
+
+t.test('readers leave a bounded number of bytes in written strings', async () => {
+  const [keys, length] = [names('k', 6), 8 * MIB];
+  const made = await stored(keys, 'a'.repeat(length));
+  const { state } = made;
+  const staged = (lines: readonly string[]): StagedTransaction => {
+    const budget = new Budget(UNLIMITED);
+    const tx = new StagedTransaction(state, { level: PAGED_STRINGS_LEVEL, valueBytes: length, budget });
+    for (const key of keys) {
+      for (const [name = '', ...words] of lines.map((line) => line.split(' '))) {
+        const reply = runCall(tx, callNamed(name), [key, ...words].map(bytes));
+        if (name === 'bitcount' && words.length === 0) assert.equal(reply, 3 * length);
+      }
+    }
+    return tx;
+  };
+  const thirds = ['bitcount 0 2999999', 'bitcount 3000000 5999999', 'bitcount 6000000 -1'];
+  for (const lines of [
+    ['expire 100', 'bitcount'],
+    ['bitcount', 'expire 100'],
+    ['expire 100', ...thirds],
+    ['getex ex 9'],
+  ]) {
+    let keptBytes = 0;
+    for (const item of staged(lines).changes.values()) keptBytes += length - (item?.pages?.unreadBytes ?? 0);
+    assert.equal(keptBytes, READ_ROOM_BYTES, lines.join());
+    await made.checkpoint();
+  }
+  for (const key of keys) made.run('setrange', key, '20000', 'b');
+  const items = keys.map((key) => state.get(key));
+  assert.ok(state.valueBytes <= READ_ROOM_BYTES + keys.length * STORED_PAGE_BYTES, `${state.valueBytes} bytes`);
+  // Without room, a change set must still free the predicted versions from the pages.
+  const tx = staged(['expire 100']);
+  new ChangeSetWriter().add(tx);
+  made.run('del', keys);
+  await made.checkpoint();
+  const edited = Buffer.alloc(length, 'a').fill('b', 20_000, 20_001);
+  for (const item of [...items, ...tx.changes.values()]) assert.ok(edited.equals(valueOf(item ?? null)));
+});
+
+t.test('a watcher ends if one revision has more unread values than a transaction may write', async () => {
+  const keys = names('k', 17);
+  const made = await stored([]);
+  for (const key of keys) made.run('setrange', key, `${8 * MIB - 1}`, 'a');
+  await made.checkpoint();
+  const { state } = made;
+  const history = (state.history = new ChangeHistory(state.revision));
+  const budget = new Budget(UNLIMITED);
+  const tx = new StagedTransaction(state, { level: PAGED_STRINGS_LEVEL, valueBytes: MIB, budget });
+  for (const key of keys) runCall(tx, callNamed('expire'), [bytes(key), bytes('100')]);
+  state.commit(tx);
+  const hub = new WatchHub(Object.assign(history, { listen: () => () => undefined }), (task) => task());
+  const seen: string[] = [];
+  for (const filter of [{ prefix: 'k' }, { key: 'k00001' }]) {
+    hub.watch(filter, history.last, {
+      onChanges: (changes) => void seen.push(`${changes.length} change`),
+      flush: () => true,
+      onCompacted: ({ code }) => void seen.push(code),
+    });
+  }
+  assert.deepEqual([seen, state.valueBytes], [['compacted', '1 change'], 8 * MIB]);
 });
 
 t.test('edits and renames take only their new bytes from the room on disk', async () => {

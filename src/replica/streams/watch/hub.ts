@@ -9,6 +9,8 @@ import { FilterIndex, matches, rangeFrom, type Filter } from './filter.js';
 /** Limits on the revisions and value bytes that one lagging watcher catches up on in one turn. */
 const REVISIONS_PER_TURN = 2000;
 const BYTES_PER_TURN = 1024 * 1024;
+/** The bytes that are read from the checkpoint for one revision: what a transaction may write with the smallest heap. */
+const LOADED_BYTES_MAX = 128 * 1024 * 1024;
 
 export interface Watcher {
   /**
@@ -232,8 +234,14 @@ export class WatchHub {
   }
 }
 
-/** Reads the values that are still on disk, since a watcher may keep its changes. Returns false if the checkpoint is closed or damaged. */
+/**
+ * Reads the values that are still on disk, since a watcher may keep its changes. Returns false if the checkpoint is closed or
+ * damaged, or if they are too large: one transaction can change the expiry of gigabytes.
+ */
 function loadValues(changes: readonly Change[]): boolean {
+  let unreadBytes = 0;
+  for (const { item } of changes) unreadBytes += item?.pages?.unreadBytes ?? 0;
+  if (unreadBytes > LOADED_BYTES_MAX) return false;
   try {
     for (const { item } of changes) item?.pages?.load();
     return true;
