@@ -881,7 +881,14 @@ export class KvState implements KvReader {
     const keys: (readonly [KeyString, null])[] = [];
     let longBytes = 0;
     for (let start: KeyString | null = ''; start !== null;) {
-      const page = this.scanAt({ start, end: null, limit: LIMITS.scanKeys, maxBytes: LIMITS.scanBytes }, [], 0);
+      const options: ScanOptions = {
+        start,
+        end: null,
+        limit: LIMITS.scanKeys,
+        maxBytes: LIMITS.scanBytes,
+        keysOnly: true,
+      };
+      const page = this.scanAt(options, [], 0);
       for (const [key] of page.items) {
         keys.push([key, null]);
         if (key.length > LIMITS.shortKeyBytes) longBytes += key.length;

@@ -118,6 +118,19 @@ t.test('the append of the HTTP API, a scan of keys and the census of a cache rea
   assert.equal(textOf(made.state.get('k00001')), `${VALUE}end`);
 });
 
+t.test('a flush of all keys lists them for the history without their values', async () => {
+  const keys = names('k', 4);
+  const made = await stored(keys);
+  const history = (made.state.history = new ChangeHistory(made.state.revision));
+  const clear = { changes: new Map(), clears: true, elementChanges: new Map(), expiredFields: 0, sizeDelta: 0 };
+  const { read } = await costOf(made, () => made.state.commit(clear));
+  assert.ok(read <= STORED_PAGE_BYTES + HEAD_BYTES, `${read} bytes`);
+  assert.deepEqual(
+    history.at(history.last).map(({ key }) => key),
+    keys,
+  );
+});
+
 t.test('a string that stays in memory is written whole only once', async () => {
   const made = await stored([]);
   made.run('set', 'k', VALUE);
