@@ -62,5 +62,6 @@ export function currentConsistency({ can, defaultConsistency }: Keyspace): Consi
 
 /** The consistency at which a member answers at once from its applied state. */
 export function localConsistency({ can }: Keyspace): Consistency {
+  if (!can.order) return 'one';
   return can.writeQuorum ? 'follower' : 'stale';
 }

@@ -297,7 +297,7 @@ export class GroupRoute implements PartitionKeyspace {
   #compareWithFloor(local: Local | null, report: (isBehind: boolean) => void): void {
     if (local === null) return report(false);
     const probe = (at: Keyspace, isBehind: boolean, onError: () => void): void =>
-      at.read(this.#localConsistency, { onReadable: () => report(isBehind), onError }, 0, { seen: this.remote.shown });
+      at.read(localConsistency(this), { onReadable: () => report(isBehind), onError }, 0, { seen: this.remote.shown });
     probe(local.keyspace, false, () => probe(this.remote, true, () => report(false)));
   }
 
@@ -348,10 +348,6 @@ export class GroupRoute implements PartitionKeyspace {
       const isOver = (): boolean => this.#serving !== serving || this.#held?.size === 0;
       this.#beginSwitch(() => isOver() || this.#leaderAt(serving) !== 'unknown', end, true);
     }
-  }
-
-  get #localConsistency(): Consistency {
-    return this.can.order ? localConsistency(this) : 'one';
   }
 
   /** Whether a request must wait until the peers have decided on a sleep. A leader holds the writes of its group itself. */
@@ -491,7 +487,7 @@ export class GroupRoute implements PartitionKeyspace {
     const onReadable: ReadWaiter['onReadable'] = (_token, reader, reply) => {
       const answer = (): void => waiter.onReadable(token, reader, reply);
       const seen = shownByRead(this, reader, options);
-      keyspace.read(this.#localConsistency, { onReadable: answer, onError: answer }, 0, { seen });
+      keyspace.read(localConsistency(this), { onReadable: answer, onError: answer }, 0, { seen });
     };
     const forward = (level: Consistency): void =>
       this.remote.read(level, { onReadable, onError }, token, after(shownByMember(member), options));
