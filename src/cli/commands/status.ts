@@ -177,7 +177,9 @@ function summaryRow(row: Row): Row {
 
 /** The members of a keyspace in a few words, with their health as far as this replica knows it. */
 function membersText(row: Row): string {
-  if (isPartitioned(row)) return `${cell(row['held'])} of ${cell(row['partitions'])} partitions here`;
+  // Only a placed keyspace has `held`. Of any other, each replica holds all partitions.
+  if (isPartitioned(row))
+    return `${cell(row['held'] ?? row['partitions'])} of ${cell(row['partitions'])} partitions here`;
   if (isLeaderless(row)) {
     const peers = peerRows(row);
     return `${peers.filter(({ alive }) => alive === true).length} of ${peers.length} peers alive`;
