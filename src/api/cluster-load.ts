@@ -1,5 +1,6 @@
 /** Joins the replicas' load reports into the view of the whole cluster. */
 import { Buffer, isUtf8 } from 'node:buffer';
+import { KvorumError } from '../base/errors/error.js';
 import {
   CAUSE_NAMES,
   CAUSES,
@@ -86,9 +87,14 @@ function shownRequest(request: SlowRequest): SlowRequest {
   };
 }
 
-/** Has every replica count its clients' requests for some seconds. */
+/** Has every replica count its clients' requests for some seconds. Rejects with `busy` if none does. */
 export async function sampleCluster(router: Router, { by, limit, seconds }: LoadQuery): Promise<LoadView> {
   const { results, unconfirmed } = await router.clientOrders.runEverywhere({ kind: 'sample', ms: seconds * 1000 });
+  // An empty view would look like an idle cluster, and its viewer would ask again at once.
+  if (results.length === 0) {
+    const reasons = unconfirmed.map(({ replica, why }) => `${replica} (${why})`);
+    throw new KvorumError('busy', `No replica takes a sample: ${reasons.join(', ')}`);
+  }
   const reports = results
     .map((result) => JSON.parse(result) as ReplicaReport)
     .sort((one, other) => one.replica.localeCompare(other.replica));

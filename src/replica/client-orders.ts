@@ -43,7 +43,9 @@ export interface HotKeysSettings {
 
 /** A subcommand of HOTKEYS (api/resp/hot-keys.ts). */
 export type HotKeysOrder =
-  | { readonly kind: 'hotkeys'; readonly action: 'start'; readonly settings: HotKeysSettings }
+  | { readonly kind: 'hotkeys'; readonly action: 'start'; readonly starter: number; readonly settings: HotKeysSettings }
+  /** Discards the sessions that a refused START has begun. `starter` is the id of its connection. */
+  | { readonly kind: 'hotkeys'; readonly action: 'withdraw'; readonly starter: number }
   | { readonly kind: 'hotkeys'; readonly action: 'stop' | 'get' | 'reset' };
 
 /** The results of `list` are lines of CLIENT LIST, and those of `kill` and `unblock` the ids of the affected connections. */

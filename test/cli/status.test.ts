@@ -77,6 +77,17 @@ t.test('status says up to when the cluster can be restored, also without a major
   });
 });
 
+t.test('status counts the partitions of a replica, whether or not they are placed', async (t) => {
+  const keyspaces = [{}, { held: 3 }].map((placed) => ({ keyspace: 'a', engine: 'raft', partitions: 4, ...placed }));
+  const { stdout } = await run(['status', '--node', await serve(t, 200, { ...QUIET_STATUS, keyspaces })]);
+  t.strictSame(stdout.match(/\S+ of 4 partitions/g), ['4 of 4 partitions', '3 of 4 partitions']);
+});
+
+t.test('top says that a replica is too old for it', async (t) => {
+  const { stderr } = await run(['top', '--node', await serve(t, 404, { code: 'route_not_found' })]);
+  t.matchStrict(stderr, /older than 0\.10.* --node/);
+});
+
 t.test('quorum says how to learn an unknown outcome', async (t) => {
   const node = await serve(t, 504, { code: 'outcome_unknown', detail: 'Too late' });
   t.matchStrict(await run(['quorum', '2', '--node', node]), {

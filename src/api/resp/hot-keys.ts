@@ -20,6 +20,7 @@ export interface HotKeysReport extends ReplicaReport {
 }
 
 interface Session {
+  readonly starter: number;
   readonly window: Window;
   readonly report: () => HotKeysReport;
   readonly cancel: () => void;
@@ -51,8 +52,11 @@ export class HotKeys {
     const found = this.isActive ? [WAS_ACTIVE] : [];
     switch (order.action) {
       case 'start':
-        this.#running ??= this.#start(order.settings);
+        this.#running ??= this.#start(order.starter, order.settings);
         return found;
+      case 'withdraw':
+        if (this.#running?.starter === order.starter) this.#close(this.#running);
+        return [];
       case 'stop':
         this.stop();
         return found;
@@ -68,7 +72,7 @@ export class HotKeys {
     }
   }
 
-  #start(settings: HotKeysSettings): Session {
+  #start(starter: number, settings: HotKeysSettings): Session {
     const { clock, router, scheduler } = this.#server;
     const slots = new Set(settings.slots);
     const window = router.load.open(slots.size === 0 ? undefined : (key) => slots.has(hashSlot(key)));
@@ -81,14 +85,17 @@ export class HotKeys {
     };
     const { seconds } = settings;
     const cancel = seconds === null ? () => undefined : scheduler.after(seconds * 1000, () => this.stop());
-    return { window, report, cancel };
+    return { starter, window, report, cancel };
   }
 
   stop(): void {
     if (this.#running === null) return;
-    const { cancel, report, window } = this.#running;
+    this.#ended = { ...this.#running.report(), isActive: false };
+    this.#close(this.#running);
+  }
+
+  #close({ cancel, window }: Session): void {
     this.#running = null;
-    this.#ended = { ...report(), isActive: false };
     cancel();
     window.close();
   }

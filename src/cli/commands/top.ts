@@ -1,5 +1,5 @@
 import { InvalidArgumentError, Option, type Command } from 'commander';
-import { toKvorumError } from '../../base/errors/error.js';
+import { KvorumError, toKvorumError } from '../../base/errors/error.js';
 import {
   CAUSE_NAMES,
   clientText,
@@ -13,6 +13,8 @@ import {
   type Load,
   type LoadView,
   type Measure,
+  type Phases,
+  type SlowRequest,
 } from '../../base/load-view.js';
 import { setTimeout } from '../../base/timers.js';
 import { printJson } from '../output/json.js';
@@ -34,6 +36,8 @@ const WAIT_MS = 10_000;
 const SCREEN = { tables: CAUSE_NAMES.length + 1, otherLines: 2 * (CAUSE_NAMES.length + 1) + 3 } as const;
 /** The characters of a name or key, so that the figures of all rows stay in sight. */
 const CELL_CHARACTERS = 48;
+/** The width of a terminal from which a slow request shows all its phases. */
+const PHASES_COLUMNS_MIN = 120;
 const CLEAR_SCREEN = '\x1b[H\x1b[J';
 
 const EXAMPLES = `
@@ -64,12 +68,18 @@ export function topCommand(): Command {
     .option('--limit <rows>', `rows per table (default: ${ROWS}, or what fits the terminal)`, upTo(ROWS_MAX))
     .addHelpText('after', EXAMPLES)
     .action(async (flags: TopFlags, command: Command) => {
-      if (flags.seconds === undefined && process.stdout.isTTY && !wantsJson(command)) return refresh(command, flags);
+      if (flags.seconds === undefined && process.stdout.isTTY && !wantsJson(command)) await refresh(command, flags);
       const { by, limit = ROWS, seconds = SECONDS, timeout = WAIT_MS } = flags;
-      const view = await clientOf(command).top({ by, limit, seconds, timeoutMs: timeout });
+      const view = await clientOf(command).top({ by, limit, seconds, timeoutMs: timeout }).catch(explainOlderReplica);
       if (wantsJson(command)) printJson(view);
       else process.stdout.write(`${formatLoad(view, by)}\n`);
     });
+}
+
+function explainOlderReplica(error: unknown): never {
+  if (toKvorumError(error).code !== 'route_not_found') throw error;
+  const detail = 'This replica is older than 0.10, and cannot count its load. Name an upgraded one with --node';
+  throw new KvorumError('unsupported_operation', detail, { cause: error });
 }
 
 /** Draws sample after sample. Once one has succeeded, an outage is shown and outlasted, since `top` is for incidents. */
@@ -81,9 +91,10 @@ async function refresh(command: Command, { by, limit, timeout = WAIT_MS }: TopFl
     const fitting = Math.floor((stdout.rows - SCREEN.otherLines) / SCREEN.tables);
     try {
       const rows = limit ?? Math.min(ROWS, Math.max(1, fitting));
-      const view = await client.top({ by, limit: rows, seconds: SECONDS, timeoutMs: timeout });
-      const lines = formatLoad(view, by).split('\n');
-      stdout.write(`${CLEAR_SCREEN}${lines.map((line) => shortened(line, stdout.columns || Infinity)).join('\n')}\n`);
+      const view = await client
+        .top({ by, limit: rows, seconds: SECONDS, timeoutMs: timeout })
+        .catch(explainOlderReplica);
+      stdout.write(`${CLEAR_SCREEN}${formatLoad(view, by, stdout.columns || Infinity)}\n`);
     } catch (error) {
       const { message, spec } = toKvorumError(error);
       if (isFirst || spec.http === 401 || spec.http === 403) throw error;
@@ -98,7 +109,28 @@ function shortened(text: string, characters = CELL_CHARACTERS): string {
   return all.length > characters ? `${all.slice(0, characters - 1).join('')}…` : text;
 }
 
-function formatLoad(view: LoadView, by: Measure): string {
+function longestPhase(request: SlowRequest): keyof Phases {
+  const msOf = (phase: keyof Phases): number =>
+    request[phase] + (phase === 'event_loop_ms' ? request.unread_ms / 2 : 0);
+  return PHASE_NAMES.reduce((longest, phase) => (msOf(phase) > msOf(longest) ? phase : longest));
+}
+
+/** Where all phases would push the client out of the screen, the table names the longest one instead. */
+function formatSlowest(requests: readonly SlowRequest[], columns: number): string {
+  if (requests.length === 0) return 'No slow request';
+  const isWide = columns >= PHASES_COLUMNS_MIN;
+  return formatTable(
+    ['slowest ms', ...(isWide ? Object.values(PHASES) : ['mostly']), 'command', 'client', 'replica', 'key'],
+    requests.map((request) => [
+      request.total_ms.toFixed(1),
+      ...(isWide ? PHASE_NAMES.map((phase) => phaseText(request, phase)) : [PHASES[longestPhase(request)]]),
+      ...[request.command, clientText(request), request.replica, request.key ?? '-'].map((cell) => shortened(cell)),
+    ]),
+  );
+}
+
+/** The view as lines of at most `columns` characters. */
+export function formatLoad(view: LoadView, by: Measure, columns = Infinity): string {
   const { replicas, seconds, slowest, total, unanswered } = view;
   const rates = (load: Load): string[] => [
     (load.time_ms / seconds).toFixed(1),
@@ -120,15 +152,7 @@ function formatLoad(view: LoadView, by: Measure): string {
       `${time} ms/s, ${requests} requests/s, ${kibibytes} KiB/s`,
     ...unanswered.map(({ reason, replica }) => visible(`${replica} did not answer: ${reason}`)),
   ];
-  const slow = formatTable(
-    ['slowest ms', ...Object.values(PHASES), 'command', 'client', 'replica', 'key'],
-    slowest.map((request) => [
-      request.total_ms.toFixed(1),
-      ...PHASE_NAMES.map((phase) => phaseText(request, phase)),
-      ...[request.command, clientText(request), request.replica, request.key ?? '-'].map((cell) => shortened(cell)),
-    ]),
-  );
-  return [
+  const sections = [
     head.join('\n'),
     table(['user'], view.users, ({ user }) => [user]),
     table(['client', 'user', 'protocol', 'replicas'], view.clients, (row) => [
@@ -140,6 +164,7 @@ function formatLoad(view: LoadView, by: Measure): string {
     table(['command', 'protocol'], view.commands, ({ command, protocol }) => [command, protocol]),
     table(['key', 'keyspace'], view.keys, ({ key, keyspace }) => [key, keyspace]),
     table(['prefix', 'keyspace'], view.prefixes, ({ keyspace, prefix }) => [prefix, keyspace]),
-    slowest.length === 0 ? 'No slow request' : slow,
-  ].join('\n\n');
+    formatSlowest(slowest, columns),
+  ];
+  return sections.join('\n\n').replaceAll(/[^\n]+/g, (line) => shortened(line, columns));
 }

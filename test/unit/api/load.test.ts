@@ -1,9 +1,11 @@
 /** The load by cause, and the phases of slow requests. Each cause of a wait is injected on the virtual clock. */
 import t, { type Test } from 'tap';
 import { sampleCluster } from '../../../src/api/cluster-load.js';
+import { largestKeys } from '../../../src/api/http/operations/largest-keys.js';
 import { assertDefined } from '../../../src/base/assert.js';
 import { PHASE_NAMES, type LoadView, type Measure, type Phases } from '../../../src/base/load-view.js';
 import { RELEASE_0_9 } from '../../../src/base/releases.js';
+import { formatLoad } from '../../../src/cli/commands/top.js';
 import { heaviest, Table } from '../../../src/replica/load/tally.js';
 import { encodeRequest } from '../../fixtures/resp-wire.js';
 import { aheadBy } from '../../fixtures/replica/test-time.js';
@@ -244,6 +246,43 @@ t.test('viewers do not disturb each other, and counting ends by itself', async (
   );
 });
 
+t.test('a viewer too many is refused, and not shown an idle cluster', async (t) => {
+  const { router } = (await Scene.start(t)).cluster.node('n1');
+  const sample = (): Promise<LoadView> => sampleCluster(router, { by: 'time', limit: 1, seconds: 1 });
+  const admitted = Array.from({ length: 16 }, sample);
+  await t.rejects(sample(), { code: /^busy$/ });
+  await Promise.all(admitted);
+  t.equal((await sample()).replicas.length, 3);
+});
+
+t.test('a narrow terminal shows the client of a slow request, and its longest phase', async (t) => {
+  const scene = await Scene.start(t, {}, 1);
+  const client = await scene.connect('n1', 'reports');
+  const view = await scene.sample(() => scene.ask(client, ['EVAL', SLOW_SCRIPT, '0']));
+  const lines = formatLoad(view, 'time', 80).split('\n');
+  t.matchStrict(lines.at(-1), /^ +[\d.]+ {2}executing {2}eval +reports \(.*\) +n1 +-$/);
+  t.equal(Math.max(...lines.map(({ length }) => length)) <= 80, true);
+});
+
+for (const keyspace of [
+  { engine: 'raft' },
+  { engine: 'raft', partitions: 4, replicationFactor: 1 },
+  { engine: 'semisync', leader: 'n1', writeQuorum: 1 },
+  { engine: 'causal' },
+  { engine: 'lww', conflicts: 'merge' },
+]) {
+  t.test(`the largest keys are found in ${JSON.stringify(keyspace)}`, async (t) => {
+    const scene = await Scene.start(t, keyspace);
+    await scene.ask(await scene.connect('n1', 'client'), 'SET a 1', ['SET', 'b', LARGE], 'SET c 1234567890123');
+    await scene.cluster.sleep(1000);
+    const { keys } = await largestKeys(scene.cluster.node('n2').router.defaultKeyspace, '');
+    t.strictSame(
+      keys.map(({ key }) => key),
+      ['b', 'c', 'a'],
+    );
+  });
+}
+
 t.test('a replica that is down or older is named', async (t) => {
   const cluster = await VirtualCluster.start(t, { setup: (id) => (id === 'n2' ? { release: RELEASE_0_9 } : {}) });
   await cluster.stop('n3');
@@ -327,4 +366,19 @@ t.test('a session of HOTKEYS covers all replicas, and ends after its DURATION', 
     /^\$-1$/,
   ]);
   t.equal(scene.cluster.node('n2').router.load.isOn, false);
+});
+
+t.test('a refused HOTKEYS START leaves no session, and keeps the running one', async (t) => {
+  const scene = await Scene.start(t);
+  const { cluster } = scene;
+  await scene.ask(await scene.connect('n1', 'first'), 'HOTKEYS START METRICS 1 NET DURATION 600');
+  await cluster.stop('n3');
+  await cluster.start('n3');
+  await cluster.sleep(3000);
+  t.matchStrict(await scene.ask(await scene.connect('n3', 'second'), 'HOTKEYS START METRICS 1 CPU'), [/in progress$/]);
+  await cluster.sleep(2000);
+  t.strictSame(
+    ['n1', 'n2', 'n3'].map((id) => cluster.node(id).router.load.isOn),
+    [true, true, false],
+  );
 });

@@ -172,9 +172,13 @@ const kind = 'hotkeys';
 const planStart: Planner = (client, request) => {
   const settings = client.server.hotKeys.isActive ? IN_PROGRESS : parseStart(client, request);
   if (typeof settings === 'string') return settings;
-  return plan(client, { kind, action: 'start', settings }, (out, active) =>
-    active.length > 0 ? out.error(IN_PROGRESS) : out.ok(),
-  );
+  const starter = client.id;
+  return plan(client, { kind, action: 'start', starter, settings }, (out, active) => {
+    if (active.length === 0) return out.ok();
+    // A replica that had no session, as after a restart, has begun one, which might never end.
+    void client.server.orders.runEverywhere({ kind, action: 'withdraw', starter });
+    out.error(IN_PROGRESS);
+  });
 };
 const planStop: Planner = (client) =>
   plan(client, { kind, action: 'stop' }, (out, active) => (active.length > 0 ? out.ok() : out.nil()));
