@@ -34,10 +34,10 @@ const SMALL_LISTING_BYTES = 16 * 1024;
 const CHANGED_SHARE = 1 / 8;
 const CHANGED_KEY_BYTES = 80;
 /**
- * A slice omits all but one in so many keys that do not match, each at a fraction of an entry's cost. A key whose match
- * takes more steps stays an entry, so that the bounds of the slice count it.
+ * A slice omits all but one in so many keys that do not match, each at a fraction of an entry's cost. A longer key stays
+ * an entry, so that the bounds of the slice count it.
  */
-const SIEVE = { keysPerEntry: 8, stepsMax: 256 } as const;
+const SIEVE = { keysPerEntry: 8, keyBytesMax: 256 } as const;
 
 /** The keys of a listing. They are encoded at once, because millions of short strings would fill the heap. */
 class Listing {
@@ -173,10 +173,11 @@ function sliceOf(pattern: string): ScanOptions {
 async function listInSlices(read: SlicedRead, pattern: string, judge: Judge, bytesMax: number): Promise<Listing> {
   const matches = globMatcher(pattern);
   const listing = new Listing();
-  const [sieve, keyBytesMax] = [{ matches }, SIEVE.stepsMax / stepsPerByte(pattern)];
-  const mayOmit = (key: KeyString): boolean => key.length <= keyBytesMax && isSievedOut(key, sieve, SIEVE.keysPerEntry);
-  // Every key in the range of a plain prefix matches.
-  const slice = keyBytesMax === Infinity ? sliceOf(pattern) : { ...sliceOf(pattern), mayOmit };
+  const sieve = { matches };
+  const mayOmit = (key: KeyString): boolean =>
+    key.length <= SIEVE.keyBytesMax && isSievedOut(key, sieve, SIEVE.keysPerEntry);
+  // Every key in the range of a plain prefix matches, and the slices of a costly pattern must stay short.
+  const slice = stepsPerByte(pattern) === 1 ? { ...sliceOf(pattern), mayOmit } : sliceOf(pattern);
   for await (const items of pagesOf(read, slice, (reader, start) => judge.onState(reader, start))) {
     listing.add(items.map(([key]) => key).filter(matches));
     if (!judge.isExact || listing.bytes > bytesMax) break;
