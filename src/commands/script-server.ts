@@ -99,6 +99,7 @@ const SERVER_COMMANDS: ReadonlyMap<string, Right> = new Map([
   ['acl', { admin: ['deluser', 'dryrun', 'getuser', 'list', 'load', 'log', 'save', 'setuser', 'users'] }],
   ['client', { admin: ['kill', 'list', 'no-evict', 'pause', 'unblock', 'unpause'] }],
   ['config', { admin: ['get', 'resetstat', 'rewrite', 'set'] }],
+  ['hotkeys', { admin: ['get', 'reset', 'start', 'stop'] }],
   ['latency', { admin: ['doctor', 'graph', 'histogram', 'history', 'latest', 'reset'] }],
   ['slowlog', { admin: ['get', 'len', 'reset'] }],
 ]);

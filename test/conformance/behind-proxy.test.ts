@@ -63,7 +63,8 @@ function fieldsOf(info: string): string[] {
 async function checkInfo(t: Test, port: number, reference: number): Promise<void> {
   const theirs = await connect(t, reference);
   const wanted = fieldsOf(await theirs.ask('INFO')).filter((field) => !field.startsWith('Errorstats'));
-  const namesOf = async (client: RawClient): Promise<unknown> => (await client.ask('CLIENT', 'INFO')).match(/[\w-]+=/g);
+  const namesOf = async (client: RawClient): Promise<string[]> =>
+    (await client.ask('CLIENT', 'INFO')).match(/[\w-]+=/g) ?? [];
   for (const _ of IDS) {
     const ours = await connect(t, port);
     const info = await ours.ask('INFO');
@@ -73,7 +74,7 @@ async function checkInfo(t: Test, port: number, reference: number): Promise<void
       [],
     );
     t.matchStrict(info, /^db0:keys=6,expires=2,avg_ttl=\d{6}\r$/m);
-    t.strictSame(await namesOf(ours), await namesOf(theirs));
+    t.strictSame(await namesOf(ours), [...(await namesOf(theirs)), 'tot-net-in=', 'tot-net-out=', 'tot-cmds=']);
   }
 }
 
