@@ -13,10 +13,10 @@ import { writeCheckpoints } from '../checkpoints.js';
 import { milliseconds, print, type Row } from '../output.js';
 import { processClock, processorUs, residentMiB } from '../processes.js';
 import { marksCell } from '../series.js';
-import { chosenSystems, withSystem } from './selection.js';
+import { chosenSystems, SYSTEM_OPTIONS, withSystem } from './selection.js';
 import { kvorum, valkey, type RunningSystem, type SystemSpec } from './systems.js';
 
-checkUsage('[--rate 200] [--burst 1] [--jobs 50] [--age 50000] [--intervals 3] [--seconds 30] [--only kvorum,valkey]');
+checkUsage(`[--rate 200] [--burst 1] [--jobs 50] [--age 50000] [--intervals 3] [--seconds 30] ${SYSTEM_OPTIONS}`);
 
 const RATE = numberArgument('rate', 200);
 const BURST = numberArgument('burst', 1);
