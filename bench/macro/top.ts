@@ -1,4 +1,4 @@
-// What `kvorum top` costs and finds: SET's rate in turns with and without a viewer, and the rank of one greedy client
+// The cost and the ranking of `kvorum top`: SET's rate in turns with and without a viewer, and the rank of one greedy client
 // among a thousand. With `--build`, another checkout without a viewer takes turns too, which shows the cost of the idle hooks.
 
 import { once } from 'node:events';

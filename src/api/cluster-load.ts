@@ -23,7 +23,7 @@ export interface LoadQuery {
 
 export type ReplicaReport = Report & { readonly replica: string };
 
-/** What may be a character of UTF-8, or else one byte beyond ASCII. */
+/** A byte sequence with the shape of a UTF-8 character, or else one byte beyond ASCII. */
 const NOT_ASCII = /[\xc2-\xdf][\x80-\xbf]|[\xe0-\xef][\x80-\xbf]{2}|[\xf0-\xf4][\x80-\xbf]{3}|[\x80-\xff]/g;
 
 /** A byte string as text without control characters. Those, backslashes and invalid UTF-8 are escaped. */

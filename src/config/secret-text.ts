@@ -11,7 +11,7 @@ const COMMENT = /^\s*#/;
 
 /** The end of a secret's name, also misspelt: `password`, `passwd`, `pass`, `apiToken`. `passwordFile` names only a path. */
 const SECRET_NAME = /pass(?:w\w*?)?(?<!file)|secret|token|key/;
-/** What stands between a name and its value: `:` in YAML, `":` in JSON, or `=`. */
+/** The separator between a name and its value: `:` in YAML, `":` in JSON, or `=`. */
 const SEPARATOR = /["']?\s*[:=]/;
 /** A value that is the path of a certificate's private key, and so no secret: `key: tls/n1.key`. */
 const KEY_FILE = /\s*["']?[^\s,}]+\.(?:key|pem)\b/;

@@ -21,7 +21,7 @@ export type Patch = readonly [at: number, bytes: Uint8Array | number];
 
 type Group = (Uint8Array | undefined)[];
 
-/** What all versions of a string share. */
+/** The state that all versions of a string share. */
 interface Lineage {
   /** The former bytes, if they come from the checkpoint. */
   readonly stored: StoredString | null;

@@ -30,7 +30,7 @@ export type ClientFilter =
   | { readonly by: 'type' | 'addr' | 'laddr' | 'user'; readonly value: string }
   | { readonly by: 'maxage'; readonly seconds: number };
 
-/** What HOTKEYS START asks for. `seconds` is null for a session that lasts until STOP. */
+/** The options of HOTKEYS START. `seconds` is null for a session that lasts until STOP. */
 export interface HotKeysSettings {
   readonly cpu: boolean;
   readonly net: boolean;
