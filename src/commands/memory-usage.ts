@@ -1,16 +1,22 @@
 /** The estimate of MEMORY USAGE, for plain requests and for scripts. */
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
+import { Hash } from '../kv/collections/hash.js';
 import { collectionId, collectionLength, PACKED } from '../kv/collections/header.js';
-import type { CollectionType, Item, KeyString } from '../kv/types.js';
+import type { CollectionType, Item, KeyString, KvReader } from '../kv/types.js';
 import { integerOf, wordOf } from './arguments.js';
 import type { Arguments } from './definition.js';
+import { readContained, ReadTransaction } from './read.js';
 import { isError, NOT_AN_INTEGER, SYNTAX_ERROR, type ErrorReply } from './replies.js';
 import { encodedSizeOf } from './reply-limit.js';
-import { callNamed } from './table.js';
-import type { CallSpec, Reply } from './types.js';
+import { callNamed, runCall } from './table.js';
+import type { Reply, Transaction } from './types.js';
 
-/** Runs a call that reads the keyspace of the estimated key. */
-export type Read = (spec: CallSpec, args: Arguments) => Reply;
+/** Runs a read in the keyspace of the estimated key. */
+export type Read = (run: (tx: Transaction) => Reply) => Reply;
+
+export function readFrom(reader: KvReader): Read {
+  return (run) => readContained(() => run(new ReadTransaction(reader)), reader.onProgress);
+}
 
 /** The overhead of a key in the checkpoint: revisions, checksum and page slot. */
 const RECORD_BYTES = 25;
@@ -21,28 +27,41 @@ const SAMPLES = 8;
 const UNKNOWN_ELEMENT_BYTES = 64;
 
 interface Sampling {
-  readonly call: string;
-  /** The words of an element in the call's reply. */
+  readonly sample: (tx: Transaction, name: KeyString) => Reply;
+  /** The words of an element in the sample. */
   readonly words: number;
   /** How often the type stores the bytes of an element. */
   readonly copies: number;
 }
 
-/** As in Redis, most samples are the first elements. A random field of a hash would take several seeks. */
+function replyOf(call: string): Sampling['sample'] {
+  const [command = '', ...rest] = call.split(' ');
+  return (tx, name) => {
+    const reply = runCall(tx, callNamed(command), [name, ...rest].map(latin1ToBytes));
+    return command.endsWith('scan') && !isError(reply) ? ((reply as readonly Reply[])[1] as Reply) : reply;
+  };
+}
+
+/** HSCAN and HRANDFIELD would read a hash of up to 512 fields whole. */
+function firstFields(tx: Transaction, name: KeyString): Reply {
+  const hash = tx.collection(name, 'hash');
+  const entries = hash === null ? [] : new Hash(hash).pageByPosition(0, SAMPLES).entries;
+  return entries.flatMap(({ member, value }) => [member, value]);
+}
+
+/** As in Redis, most samples are the first elements. */
 const SAMPLING: Readonly<Record<CollectionType, Sampling>> = {
-  hash: { call: `hscan 0 count ${SAMPLES}`, words: 2, copies: 1 },
-  list: { call: `lrange 0 ${SAMPLES - 1}`, words: 1, copies: 1 },
-  set: { call: `srandmember -${SAMPLES}`, words: 1, copies: 2 },
-  zset: { call: `zscan 0 count ${SAMPLES}`, words: 2, copies: 2 },
-  stream: { call: `xrange - + count ${SAMPLES}`, words: 1, copies: 1 },
+  hash: { sample: firstFields, words: 2, copies: 1 },
+  list: { sample: replyOf(`lrange 0 ${SAMPLES - 1}`), words: 1, copies: 1 },
+  set: { sample: replyOf(`srandmember -${SAMPLES}`), words: 1, copies: 2 },
+  zset: { sample: replyOf(`zscan 0 count ${SAMPLES}`), words: 2, copies: 2 },
+  stream: { sample: replyOf(`xrange - + count ${SAMPLES}`), words: 1, copies: 1 },
 };
 
-function meanElementBytes(read: Read, name: KeyString, { call, words }: Sampling): number {
-  const [command = '', ...rest] = call.split(' ');
-  const reply = read(callNamed(command), [name, ...rest].map(latin1ToBytes));
+function meanElementBytes(read: Read, name: KeyString, { sample, words }: Sampling): number {
+  const reply = read((tx) => sample(tx, name));
   if (isError(reply)) return UNKNOWN_ELEMENT_BYTES;
-  const sample = (command.endsWith('scan') ? (reply as readonly Reply[])[1] : reply) as readonly Reply[];
-  return encodedSizeOf(sample) / Math.max(1, sample.length / words);
+  return encodedSizeOf(reply) / Math.max(1, (reply as readonly Reply[]).length / words);
 }
 
 /** The bytes that a value takes in the checkpoint: exact for a string or a packed collection, otherwise estimated. */

@@ -19,7 +19,7 @@ import { callerMay, deniedName } from './script-caller.js';
 import { answerPubSub, countReceivers } from './script-channels.js';
 import type { ScriptReplica } from './script-replica.js';
 import { timeReply, type RequestTime } from './script-time.js';
-import { callNamed, hasArity, keysOf, refusalOfUnknown, runCall } from './table.js';
+import { callNamed, hasArity, keysOf, refusalOfUnknown } from './table.js';
 import type { Transaction } from './transaction.js';
 import type { CallSpec, Reply } from './types.js';
 import { ScriptBound, type FullKeyspace } from './script-bound.js';
@@ -249,7 +249,7 @@ export class ScriptCommands implements ScriptServer {
     if (error !== null) return error;
     const name = stringOf(args[1]);
     const item = this.#tx.get(name);
-    return item === null ? null : memoryUsage((spec, words) => runCall(this.#tx, spec, words), name, item);
+    return item === null ? null : memoryUsage((run) => run(this.#tx), name, item);
   }
 
   /** INFO at a replica that does not serve the Redis protocol. */

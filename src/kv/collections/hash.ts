@@ -239,7 +239,11 @@ export class Hash {
   page(cursor: number, count: number): EntryPage<HashEntry> {
     const isListpack = this.collection.field(ELEMENT_BYTES_MAX_FIELD) <= LISTPACK_BYTES_MAX;
     const isWhole = this.isOrdered && (isListpack || (cursor === 0 && this.length <= count));
-    if (isWhole) return { entries: this.all(), cursor: 0 };
+    return isWhole ? { entries: this.all(), cursor: 0 } : this.pageByPosition(cursor, count);
+  }
+
+  /** Like `page`, but also a small hash is read in pages, and so not in the order of insertion. */
+  pageByPosition(cursor: number, count: number): EntryPage<HashEntry> {
     if (this.#expiring === null) return this.#table.page(cursor, count);
     if (this.#persistent === 0) return this.#expiring.page(cursor, count);
     const half = Math.ceil(count / 2);

@@ -2,8 +2,7 @@ import { Buffer } from 'node:buffer';
 import { LIMITS } from '../../../base/limits.js';
 import type { LargestKeys } from '../../../base/load-view.js';
 import { nextTurn } from '../../../base/timers.js';
-import { memoryUsage, type Read } from '../../../commands/memory-usage.js';
-import { readCall } from '../../../commands/read.js';
+import { memoryUsage, readFrom } from '../../../commands/memory-usage.js';
 import { withoutUses } from '../../../kv/eviction/no-touch.js';
 import type { KeyString, KvReader, ScanOptions } from '../../../kv/types.js';
 import { keptName } from '../../../replica/load/monitor.js';
@@ -19,7 +18,7 @@ const SHOWN_KEYS = 20;
 
 function sliceOf(reader: KvReader, range: ScanOptions): { keys: LargestKeys['keys']; next: KeyString | null } {
   const { items, next } = reader.scan(range);
-  const read: Read = (spec, args) => readCall(reader, spec, args);
+  const read = readFrom(reader);
   const keys = items.map(([key, item]) => ({ key, type: item.type ?? 'string', bytes: memoryUsage(read, key, item) }));
   return { keys, next };
 }

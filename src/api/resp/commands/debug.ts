@@ -1,8 +1,7 @@
 import { systemClock } from '../../../base/clock.js';
 import { dumpedBytes } from '../../../commands/algorithms/dump.js';
 import { valueOf } from '../../../commands/arguments.js';
-import { storedBytes } from '../../../commands/memory-usage.js';
-import { readCall } from '../../../commands/read.js';
+import { readFrom, storedBytes } from '../../../commands/memory-usage.js';
 import type { KeyString, KvReader } from '../../../kv/types.js';
 import type { Client } from '../client.js';
 import { Refusal } from '../replies.js';
@@ -77,7 +76,7 @@ function describe(reader: KvReader, [key, settings]: Inspected): string | null {
   const stored =
     item.type === undefined
       ? dumpedBytes(valueOf(item))
-      : storedBytes((spec, args) => readCall(reader, spec, args), key, item);
+      : storedBytes(readFrom(reader), key, item);
   const idle = reader.idleSeconds?.(key) ?? 0;
   const used = Math.floor(systemClock.wallMs() / 1000) - idle;
   const address = `Value at:0x${item.createRevision.toString(16).padStart(12, '0')} refcount:1`;

@@ -1,5 +1,4 @@
-import { memoryUsage, usageError } from '../../../commands/memory-usage.js';
-import { readCall } from '../../../commands/read.js';
+import { memoryUsage, readFrom, usageError } from '../../../commands/memory-usage.js';
 import { integer, key, optional } from '../../../commands/syntax.js';
 import { statusOf } from '../../../replica/routing/keyspace-admin.js';
 import type { Client } from '../client.js';
@@ -29,7 +28,7 @@ const USAGE = readCommand<string, number | null>({
   keysIn: (key) => [key],
   look: (reader, key) => {
     const item = reader.get(key, true);
-    return item === undefined ? null : memoryUsage((spec, args) => readCall(reader, spec, args), key, item);
+    return item === undefined ? null : memoryUsage(readFrom(reader), key, item);
   },
   answer: (out, bytes) => {
     if (bytes === null) out.nil();
