@@ -55,9 +55,11 @@ export class Session {
       const pipeline = (): Words[] => [...Array.from({ length }, () => inputs.fill(call)).flat(), ...confirmation];
       return length * (await repeat(lanes, ms, (lane) => (this.#lanes[lane] as Connection).send(pipeline())));
     };
-    const prepare = (template: string): Promise<void> => {
+    const prepare = async (template: string): Promise<void> => {
       const length = row.isFlush === true ? inputs.size : 1;
-      return this.#write(Array.from({ length }, (_, index) => inputs.fill(template, index)).flat());
+      await this.#write(Array.from({ length }, (_, index) => inputs.fill(template, index)).flat());
+      // Followers learn of a commit from the next entry. Without one, they would apply the refill during the timed operation.
+      await this.#write([['DEL', 'absent']]);
     };
     return {
       run,
