@@ -28,6 +28,8 @@ export const KIND = { deleted: 0, string: 1, rawString: 2, collection: 3 } as co
 /** The flags of a change's kind. A key that the command has not created keeps its creation revision. */
 export const FLAG = { created: 0x10, expires: 0x20 } as const;
 const KIND_MASK = 0x0f;
+/** Short strings share blocks. The history keeps each string, and an array for each would slow the garbage collector. */
+const BLOCK = { bytes: 1024, valueBytesMax: 128 } as const;
 
 type OwnItem = { -readonly [Field in keyof Item]: Item[Field] };
 
@@ -50,6 +52,8 @@ export class ChangeSetReader {
   readonly #events: KeyEvent[] = [];
   readonly #items: (OwnItem | null | undefined)[] = [];
   readonly #createRevisions: number[] = [];
+  #block: Uint8Array | null = null;
+  #blockUsed = 0;
 
   constructor(source: Uint8Array, start: number, end: number) {
     const reader = (this.#reader = new ByteReader(source, start, end));
@@ -124,9 +128,12 @@ export class ChangeSetReader {
     let { at: end, source } = reader;
     if (type === null) {
       // The history charges a string for its own bytes, so it must not pin the entry.
-      source = new Uint8Array(end - start);
-      end = copyBytes(source, 0, reader.source, start, end);
-      start = 0;
+      const length = end - start;
+      const isShort = length <= BLOCK.valueBytesMax;
+      source = isShort ? this.#blockFor(length) : new Uint8Array(length);
+      end = copyBytes(source, isShort ? this.#blockUsed : 0, reader.source, start, end);
+      start = end - length;
+      if (isShort) this.#blockUsed = end;
     }
     const item: OwnItem =
       expiresAtMs === 0
@@ -135,6 +142,13 @@ export class ChangeSetReader {
     if (kind === KIND.rawString) item.isRaw = true;
     else if (type !== null) item.type = type;
     return item;
+  }
+
+  /** A block with room for `length` bytes behind `#blockUsed`. The rest of the set bounds what a new block can receive. */
+  #blockFor(length: number): Uint8Array {
+    if (this.#block !== null && this.#blockUsed + length <= this.#block.length) return this.#block;
+    this.#blockUsed = 0;
+    return (this.#block = new Uint8Array(Math.min(BLOCK.bytes, length + this.#reader.end - this.#reader.at)));
   }
 
   /** Reads the keyspace events of the command whose changes were read last; null unless they are wanted. */

@@ -61,10 +61,24 @@ t.test('a short value in the history pins neither the records nor the replies of
     return history.at(history.first)[0]?.item?.source.buffer.byteLength ?? Number.NaN;
   };
   const write = multi(['set', 'k', 'short']);
-  t.equal(pinnedBy(new Leader().execute([write, multi(['hset', 'h', 'f', 'x'.repeat(20_000)])])), 5);
+  t.ok(pinnedBy(new Leader().execute([write, multi(['hset', 'h', 'f', 'x'.repeat(20_000)])])) < 100);
   const answers = [{ replies: [new Uint8Array(200_000)], published: [] }];
   const [entry] = withReceipt({ ticket: 1, answers }, batchOf(write), new ByteWriter());
   t.ok(entry !== undefined && pinnedBy(withTime(entry, START_MS)) < 100);
+});
+
+t.test('strings of every length keep their bytes, and a short one pins at most one block', async (t) => {
+  const values = Array.from({ length: 300 }, (_, at) => String(at % 10).repeat((7 * at) % 200));
+  const entry = new Leader().execute(values.map((value, at) => multi(['setnx', `k${at}`, value])));
+  t.strictSame(new Set(changeSetsIn(entry)), new Set([true]));
+  const { kv } = new Member();
+  kv.applyBatch(entry, null);
+  const items = values.map((_, at) => kv.reader.get(`k${at}`)!);
+  t.strictSame(
+    items.map(({ end, source, start }) => Buffer.from(source.subarray(start, end)).toString()),
+    values,
+  );
+  t.equal(Math.max(...items.map(({ source }) => source.buffer.byteLength)), 1024);
 });
 
 const SAMPLE = [
