@@ -7,7 +7,7 @@ import { SmallMap } from '../base/small-map.js';
 import type { Collection } from '../kv/collections/collection.js';
 import type { DirectWrites } from '../kv/collections/direct-writes.js';
 import type { ElementChanges, ElementReader } from '../kv/collections/elements.js';
-import { firstFieldExpiryOf, hasOnlyExpiredFields } from '../kv/collections/field-expiry.js';
+import { EXPIRY_FIELD, firstFieldExpiryOf, hasOnlyExpiredFields } from '../kv/collections/field-expiry.js';
 import { copyLiveFields, Hash } from '../kv/collections/hash.js';
 import { List } from '../kv/collections/list.js';
 import { OpenCollection, type ElementAccess, type RecordWalk } from '../kv/collections/open-collection.js';
@@ -287,6 +287,7 @@ function walkOf(source: Collection): RecordWalk {
     if (source.type === 'list') new List(source).copyTo(loader);
     else if (source.type === 'zset') new SortedSet(source).copyTo(loader);
     else if (source.type === 'stream') new Stream(source).copyTo(loader, copyRange);
+    else if (source.type === 'hash' && source.field(EXPIRY_FIELD.count) === 0) new Hash(source).copyTo(loader);
     else copyRange('', null);
   };
 }

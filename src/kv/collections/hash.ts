@@ -18,7 +18,7 @@ import {
   type EntryPage,
 } from './member-table.js';
 import { expectRecords, HEAP, mapMetered } from './meter.js';
-import { LOADED_MEMBERS_MIN } from './record-load.js';
+import { LOADED_MEMBERS_MIN, type RecordLoader } from './record-load.js';
 import { sampleIndexes } from './sampling.js';
 
 const TABLE_PREFIX = 0;
@@ -142,6 +142,11 @@ export class Hash {
       this.#table.load(loader, member, value, this.#nextOrdinal());
     }
     loader.end();
+  }
+
+  /** Adds all records of a hash without expiries to the load of a copy. Unlike a plain scan, a repeated visit is cached. */
+  copyTo(loader: RecordLoader): void {
+    this.#table.copyTo(loader);
   }
 
   /** Returns false if the field was absent. */

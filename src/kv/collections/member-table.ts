@@ -248,6 +248,13 @@ export class MemberTable {
     });
   }
 
+  /** Adds all records of an unpacked table to the load of a copy. */
+  copyTo(loader: RecordLoader): void {
+    this.#collection.visit(this.#prefix, this.#scanRecordsMax(), ({ key, keyEnd, keyStart, value }) =>
+      loader.add(key, keyStart, keyEnd, value),
+    );
+  }
+
   /** Like `memberAt`, for a sub-key in stored bytes, of which a short member is a view. */
   memberIn({ end, source, start }: ValueRef): Uint8Array {
     if (isDigest(source, start)) return this.memberAt(latin1Slice(source, start, end));

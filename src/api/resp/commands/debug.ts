@@ -73,10 +73,7 @@ type Inspected = readonly [key: KeyString, settings: Settings];
 function describe(reader: KvReader, [key, settings]: Inspected): string | null {
   const item = reader.get(key);
   if (item === undefined) return null;
-  const stored =
-    item.type === undefined
-      ? dumpedBytes(valueOf(item))
-      : storedBytes(readFrom(reader), key, item);
+  const stored = item.type === undefined ? dumpedBytes(valueOf(item)) : storedBytes(readFrom(reader), key, item);
   const idle = reader.idleSeconds?.(key) ?? 0;
   const used = Math.floor(systemClock.wallMs() / 1000) - idle;
   const address = `Value at:0x${item.createRevision.toString(16).padStart(12, '0')} refcount:1`;

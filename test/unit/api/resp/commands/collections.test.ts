@@ -110,6 +110,24 @@ t.test('MEMORY USAGE grows with the elements of a large collection', async (t) =
   }
 });
 
+t.test('COPY of a hash has the last writes, also after repeated copies', async (t) => {
+  const { client } = await openRespSession(t);
+  const fields = Array.from({ length: 200 }, (_, at) => [`field-${at}`, 'v'.repeat(50)]).flat();
+  await client.ask('HSET', 'hash', ...fields);
+  for (const change of [
+    'HSET hash field-1 new',
+    'HDEL hash field-2',
+    'HEXPIRE hash 100 FIELDS 1 field-3',
+    'HPERSIST hash FIELDS 1 field-3',
+  ]) {
+    await client.ask(...change.split(' '));
+    for (let copies = 0; copies < 3; copies++) {
+      await client.ask('COPY', 'hash', 'copy', 'REPLACE');
+      t.equal(await client.ask('HGETALL', 'copy'), await client.ask('HGETALL', 'hash'), change);
+    }
+  }
+});
+
 t.test('a pause of writes holds XGROUP, whose subcommands write, and not XINFO', async (t) => {
   t.strictSame(
     ['xgroup', 'xinfo'].map((name) => writes(callNamed(name))),
