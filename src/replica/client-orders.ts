@@ -43,7 +43,14 @@ export interface HotKeysSettings {
 
 /** A subcommand of HOTKEYS (api/resp/hot-keys.ts). */
 export type HotKeysOrder =
-  | { readonly kind: 'hotkeys'; readonly action: 'start'; readonly starter: number; readonly settings: HotKeysSettings }
+  | {
+      readonly kind: 'hotkeys';
+      readonly action: 'start';
+      readonly starter: number;
+      /** The start by the starter's clock, which tells the reports of different sessions apart. */
+      readonly startMs: number;
+      readonly settings: HotKeysSettings;
+    }
   /** Discards the sessions that a refused START has begun. `starter` is the id of its connection. */
   | { readonly kind: 'hotkeys'; readonly action: 'withdraw'; readonly starter: number }
   | { readonly kind: 'hotkeys'; readonly action: 'stop' | 'get' | 'reset' };

@@ -52,7 +52,7 @@ export class HotKeys {
     const found = this.isActive ? [WAS_ACTIVE] : [];
     switch (order.action) {
       case 'start':
-        this.#running ??= this.#start(order.starter, order.settings);
+        this.#running ??= this.#start(order);
         return found;
       case 'withdraw':
         if (this.#running?.starter === order.starter) this.#close(this.#running);
@@ -72,11 +72,11 @@ export class HotKeys {
     }
   }
 
-  #start(starter: number, settings: HotKeysSettings): Session {
+  #start({ settings, starter, startMs }: Extract<HotKeysOrder, { action: 'start' }>): Session {
     const { clock, router, scheduler } = this.#server;
     const slots = new Set(settings.slots);
     const window = router.load.open(slots.size === 0 ? undefined : (key) => slots.has(hashSlot(key)));
-    const [startMs, sinceMs, cpuBefore] = [Math.floor(clock.wallMs()), clock.monotonicMs(), process.cpuUsage()];
+    const [sinceMs, cpuBefore] = [clock.monotonicMs(), process.cpuUsage()];
     const report = (): HotKeysReport => {
       const { system, user } = process.cpuUsage(cpuBefore);
       const cpu = { process: `${hostname()} ${process.pid}`, userMs: user / 1000, systemMs: system / 1000 };

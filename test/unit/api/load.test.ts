@@ -368,6 +368,21 @@ t.test('a session of HOTKEYS covers all replicas, and ends after its DURATION', 
   t.equal(scene.cluster.node('n2').router.load.isOn, false);
 });
 
+t.test('HOTKEYS GET names a replica that has missed START, and leaves out its earlier session', async (t) => {
+  const scene = await Scene.start(t);
+  const { cluster } = scene;
+  const [first, third] = [await scene.connect('n1', 'first'), await scene.connect('n3', 'third')];
+  await scene.ask(third, 'HOTKEYS START METRICS 1 NET', 'GET earlier');
+  await scene.ask(third, 'HOTKEYS STOP');
+  await cluster.sleep(1000);
+  cluster.isolate('n3');
+  await cluster.sleep(10_000);
+  t.strictSame(await scene.ask(first, 'HOTKEYS START METRICS 1 NET', 'GET a'), ['+OK', '$-1']);
+  cluster.isolate('n3', false);
+  await cluster.sleep(10_000);
+  t.matchStrict(await scene.ask(third, 'HOTKEYS GET'), [/ by-net-bytes \*2 a :\d+ unanswered-replicas \*1 n3$/]);
+});
+
 t.test('a refused HOTKEYS START leaves no session, and keeps the running one', async (t) => {
   const scene = await Scene.start(t);
   const { cluster } = scene;

@@ -143,11 +143,15 @@ function fieldsOf(client: Client, reports: readonly HotKeysReport[], first: HotK
 }
 
 function answerGet(client: Client, out: ReplyWriter, results: readonly string[], absent: readonly Unconfirmed[]): void {
-  const reports = results.map((result) => JSON.parse(result) as HotKeysReport);
+  const all = results.map((result) => JSON.parse(result) as HotKeysReport);
+  // A replica that has missed the last START reports an earlier session.
+  const lastMs = Math.max(...all.map(({ startMs }) => startMs));
+  const reports = all.filter(({ startMs }) => startMs === lastMs);
+  const missing = [...absent, ...all.filter(({ startMs }) => startMs !== lastMs)];
   const [first] = reports;
   if (first === undefined) return out.nil();
-  const unanswered: Field = ['unanswered-replicas', list(absent, (_, { replica }) => out.text(replica))];
-  const fields = [...fieldsOf(client, reports, first), ...(absent.length > 0 ? [unanswered] : [])];
+  const unanswered: Field = ['unanswered-replicas', list(missing, (_, { replica }) => out.text(replica))];
+  const fields = [...fieldsOf(client, reports, first), ...(missing.length > 0 ? [unanswered] : [])];
   out.array(1);
   out.map(fields.length);
   for (const [name, write] of fields) {
@@ -172,8 +176,8 @@ const kind = 'hotkeys';
 const planStart: Planner = (client, request) => {
   const settings = client.server.hotKeys.isActive ? IN_PROGRESS : parseStart(client, request);
   if (typeof settings === 'string') return settings;
-  const starter = client.id;
-  return plan(client, { kind, action: 'start', starter, settings }, (out, active) => {
+  const [starter, startMs] = [client.id, Math.floor(client.server.clock.wallMs())];
+  return plan(client, { kind, action: 'start', starter, startMs, settings }, (out, active) => {
     if (active.length === 0) return out.ok();
     // A replica that had no session, as after a restart, has begun one, which might never end.
     void client.server.orders.runEverywhere({ kind, action: 'withdraw', starter });
