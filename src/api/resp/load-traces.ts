@@ -2,7 +2,14 @@
 import { hostOfAuthor } from '../../base/author.js';
 import { arityMatches } from '../../commands/facts.js';
 import type { CommandResult } from '../../kv/types.js';
-import { keptName, KEYS_MAX, NAME_BYTES_MAX, type Latency, type LoadMonitor } from '../../replica/load/monitor.js';
+import {
+  CHEAP_MS_MAX,
+  keptName,
+  KEYS_MAX,
+  NAME_BYTES_MAX,
+  type Latency,
+  type LoadMonitor,
+} from '../../replica/load/monitor.js';
 import { UNKNOWN_COMMAND } from './accounting.js';
 import type { Client } from './client.js';
 import { findCommand } from './command-lookup.js';
@@ -77,6 +84,10 @@ class Trace {
   }
 }
 
+function isFast(command: RespCommand | undefined): boolean {
+  return command === SET || command === GET || command?.flags.includes('fast') === true;
+}
+
 function keyAt(request: Request, at: number): string {
   const start = request.start(at);
   return keptName(request.buffer.toString('latin1', start, Math.min(request.end(at), start + NAME_BYTES_MAX + 1)));
@@ -139,8 +150,7 @@ export class LoadTraces {
   beforeDispatch(bytes: number, waitingBytes: number, nowMs: number): void {
     const { keyspace, replies, request, transaction } = this.#connection;
     const command = findCommand(request);
-    const isFast = command === SET || command === GET || command?.flags.includes('fast') === true;
-    const isCheap = isFast && bytes <= CHEAP_BYTES && transaction === null;
+    const isCheap = isFast(command) && bytes <= CHEAP_BYTES && transaction === null;
     const weight = (this.#weight ??= isCheap ? this.#monitor.weightOfCheap(nowMs) : 1);
     if (weight === 0) return;
     const endBytes = this.#receivedBytes - waitingBytes + bytes;
@@ -239,6 +249,7 @@ export class LoadTraces {
     this.#open.delete(token);
     const { address, name, principal } = this.#connection;
     const { bytes, command, dispatchMs, encodeMs, executedMs, keys, keyspace, weight } = trace;
+    const timeMs = dispatchMs + executedMs + encodeMs;
     const waitsByDesign = trace.hasBlocked || command?.kind === 'wait';
     this.#monitor.count(
       {
@@ -252,7 +263,7 @@ export class LoadTraces {
         keys: keys.keys,
         keyCount: keys.keyCount,
         weight,
-        timeMs: dispatchMs + executedMs + encodeMs,
+        timeMs: isFast(command) && bytes <= CHEAP_BYTES ? Math.min(timeMs, CHEAP_MS_MAX) : timeMs,
         bytes,
       },
       waitsByDesign ? null : this.#latencyOf(trace, nowMs),

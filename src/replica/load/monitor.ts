@@ -14,9 +14,11 @@ const SAMPLES_MAX = 16;
 /** How long counting goes on after the last window, so that a viewer's next sample has the requests that began in between. */
 const LINGER_MS = 1000;
 /** The cheap requests that are traced in each period. Of more, a random share is traced, and weighted accordingly. */
-const SAMPLING = { periodMs: 250, requests: 250 } as const;
-/** The moving average of a cheap command's time. A longer sample is a pause of the thread. */
-const MEAN = { samples: 1024, sampleMsMax: 0.5 } as const;
+const SAMPLING = { periodMs: 250, requests: 100 } as const;
+/** The time that a cheap request is charged at most. A longer time is a pause of the thread, for which no client is to blame. */
+export const CHEAP_MS_MAX = 0.5;
+/** The samples in the moving average of a cheap command's time. */
+const MEAN_SAMPLES = 1024;
 /** The latency from which a request is slow, as in SLOWLOG by default. */
 const SLOW_MS = 10;
 /** The bytes that are kept of a key or a client's name. */
@@ -188,8 +190,8 @@ export class LoadMonitor {
   #meanMs({ command, timeMs }: Counted): number {
     const mean = this.#means.get(command) ?? { ms: 0, samples: 0 };
     this.#means.set(command, mean);
-    mean.samples = Math.min(mean.samples + 1, MEAN.samples);
-    return (mean.ms += (Math.min(timeMs, MEAN.sampleMsMax) - mean.ms) / mean.samples);
+    mean.samples = Math.min(mean.samples + 1, MEAN_SAMPLES);
+    return (mean.ms += (Math.min(timeMs, CHEAP_MS_MAX) - mean.ms) / mean.samples);
   }
 
   /** As in Redis, the keys of a request share its time and bytes. */
