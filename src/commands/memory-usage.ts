@@ -23,7 +23,7 @@ const RECORD_BYTES = 25;
 
 /** The number of elements from which the size of a large collection is extrapolated. */
 const SAMPLES = 8;
-/** The assumed size of an element that cannot be read, because another replica holds the partition. */
+/** The assumed size of an element if another replica holds the partition, or if all sampled fields have expired. */
 const UNKNOWN_ELEMENT_BYTES = 64;
 
 interface Sampling {
@@ -42,7 +42,7 @@ function replyOf(call: string): Sampling['sample'] {
   };
 }
 
-/** HSCAN and HRANDFIELD would read a hash of up to 512 fields whole. */
+/** The first fields by position, with their values. HSCAN and HRANDFIELD would read a hash of up to 512 fields whole. */
 function firstFields(tx: Transaction, name: KeyString): Reply {
   const hash = tx.collection(name, 'hash');
   const entries = hash === null ? [] : new Hash(hash).pageByPosition(0, SAMPLES).entries;
@@ -60,8 +60,8 @@ const SAMPLING: Readonly<Record<CollectionType, Sampling>> = {
 
 function meanElementBytes(read: Read, name: KeyString, { sample, words }: Sampling): number {
   const reply = read((tx) => sample(tx, name));
-  if (isError(reply)) return UNKNOWN_ELEMENT_BYTES;
-  return encodedSizeOf(reply) / Math.max(1, (reply as readonly Reply[]).length / words);
+  const elements = isError(reply) ? 0 : (reply as readonly Reply[]).length / words;
+  return elements === 0 ? UNKNOWN_ELEMENT_BYTES : encodedSizeOf(reply) / elements;
 }
 
 /** The bytes that a value takes in the checkpoint: exact for a string or a packed collection, otherwise estimated. */
