@@ -127,7 +127,7 @@ export class ChangeSetReader {
     let start = reader.take(reader.varint());
     let { at: end, source } = reader;
     if (type === null) {
-      // The history charges a string for its own bytes, so it must not pin the entry.
+      // The history charges a string for its own bytes, so a string must not pin the entry. A short string pins its block.
       const length = end - start;
       const isShort = length <= BLOCK.valueBytesMax;
       source = isShort ? this.#blockFor(length) : new Uint8Array(length);
@@ -144,7 +144,7 @@ export class ChangeSetReader {
     return item;
   }
 
-  /** A block with room for `length` bytes behind `#blockUsed`. The rest of the set bounds what a new block can receive. */
+  /** Returns a block with `length` free bytes from `#blockUsed` on. A new block is no larger than the unread part of the set. */
   #blockFor(length: number): Uint8Array {
     if (this.#block !== null && this.#blockUsed + length <= this.#block.length) return this.#block;
     this.#blockUsed = 0;

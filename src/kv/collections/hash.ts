@@ -144,7 +144,7 @@ export class Hash {
     loader.end();
   }
 
-  /** Adds all records of a hash without expiries to the load of a copy. Unlike a plain scan, a repeated visit is cached. */
+  /** Adds the fields of a hash without expiries to the load of a copy. The ScanCache serves repeated copies of a small hash. */
   copyTo(loader: RecordLoader): void {
     this.#table.copyTo(loader);
   }
