@@ -19,6 +19,9 @@ export interface HotKeysReport extends ReplicaReport {
   readonly cpu: { readonly process: string; readonly userMs: number; readonly systemMs: number };
 }
 
+/** What a replica without a session reports. */
+export type NoSession = Pick<HotKeysReport, 'replica'>;
+
 interface Session {
   readonly starter: number;
   readonly window: Window;
@@ -63,10 +66,8 @@ export class HotKeys {
       case 'reset':
         this.#ended = null;
         return found;
-      case 'get': {
-        const report = this.#running?.report() ?? this.#ended;
-        return report === null ? [] : [JSON.stringify(report)];
-      }
+      case 'get':
+        return [JSON.stringify(this.#running?.report() ?? this.#ended ?? { replica: this.#server.router.self })];
       default:
         return unreachable(order);
     }

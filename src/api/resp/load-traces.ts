@@ -84,8 +84,9 @@ class Trace {
   }
 }
 
-function isFast(command: RespCommand | undefined): boolean {
-  return command === SET || command === GET || command?.flags.includes('fast') === true;
+/** True if the bytes of the request and reply bound the command's work. Other fast commands, such as XADD, may trim much data. */
+function isPlain(command: RespCommand | undefined): boolean {
+  return command === SET || command === GET;
 }
 
 function keyAt(request: Request, at: number): string {
@@ -95,7 +96,7 @@ function keyAt(request: Request, at: number): string {
 
 function keysOf(command: RespCommand | undefined, request: Request): Keys {
   if (command === undefined || !arityMatches(command.arity, request.count)) return NO_KEYS;
-  if (command === GET || command === SET) return { keys: [keyAt(request, 1)], keyCount: 1 };
+  if (isPlain(command)) return { keys: [keyAt(request, 1)], keyCount: 1 };
   if (request.count <= ARGUMENTS_MAX) {
     const all = accessRequestOf(command, request).keys ?? [];
     return { keys: all.slice(0, KEYS_MAX).map(keptName), keyCount: all.length };
@@ -150,7 +151,8 @@ export class LoadTraces {
   beforeDispatch(bytes: number, waitingBytes: number, nowMs: number): void {
     const { keyspace, replies, request, transaction } = this.#connection;
     const command = findCommand(request);
-    const isCheap = isFast(command) && bytes <= CHEAP_BYTES && transaction === null;
+    const isFast = isPlain(command) || command?.flags.includes('fast') === true;
+    const isCheap = isFast && bytes <= CHEAP_BYTES && transaction === null;
     const weight = (this.#weight ??= isCheap ? this.#monitor.weightOfCheap(nowMs) : 1);
     if (weight === 0) return;
     const endBytes = this.#receivedBytes - waitingBytes + bytes;
@@ -263,7 +265,7 @@ export class LoadTraces {
         keys: keys.keys,
         keyCount: keys.keyCount,
         weight,
-        timeMs: isFast(command) && bytes <= CHEAP_BYTES ? Math.min(timeMs, CHEAP_MS_MAX) : timeMs,
+        timeMs: isPlain(command) && bytes <= CHEAP_BYTES ? Math.min(timeMs, CHEAP_MS_MAX) : timeMs,
         bytes,
       },
       waitsByDesign ? null : this.#latencyOf(trace, nowMs),

@@ -15,7 +15,7 @@ const SAMPLES_MAX = 16;
 const LINGER_MS = 1000;
 /** The cheap requests that are traced in each period. Of more, a random share is traced, and weighted accordingly. */
 const SAMPLING = { periodMs: 250, requests: 100 } as const;
-/** The time that a cheap request is charged at most. A longer time is a pause of the thread, for which no client is to blame. */
+/** The most time that a sampled request, or a small GET or SET, is charged. A longer time is mostly a pause of the thread. */
 export const CHEAP_MS_MAX = 0.5;
 /** The samples in the moving average of a cheap command's time. */
 const MEAN_SAMPLES = 1024;

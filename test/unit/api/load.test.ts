@@ -383,6 +383,26 @@ t.test('HOTKEYS GET names a replica that has missed START, and leaves out its ea
   t.matchStrict(await scene.ask(third, 'HOTKEYS GET'), [/ by-net-bytes \*2 a :\d+ unanswered-replicas \*1 n3$/]);
 });
 
+t.test('HOTKEYS GET names a replica without a session', async (t) => {
+  const scene = await Scene.start(t);
+  const first = await scene.connect('n1', 'first');
+  t.strictSame(await scene.ask(first, 'HOTKEYS GET'), ['$-1']);
+  await scene.ask(first, 'HOTKEYS START METRICS 1 NET');
+  redisOf(await scene.cluster.restart('n3'));
+  await scene.cluster.sleep(3000);
+  t.matchStrict(await scene.ask(first, 'HOTKEYS GET'), [/tracking-active :1 .* unanswered-replicas \*1 n3$/]);
+});
+
+t.test('a pause of the thread during a small SET is not held against its client', async (t) => {
+  const scene = await Scene.start(t, {}, 1);
+  const client = await scene.connect('n1', 'unlucky');
+  const { stats } = redisOf(scene.cluster.node('n1'));
+  const count = stats.commandRate.count.bind(stats.commandRate);
+  stats.commandRate.count = (nowMs) => (scene.block('n1'), count(nowMs));
+  const view = await scene.sample(() => scene.ask(client, 'SET k v'));
+  t.equal(view.total.time_ms, 0.5);
+});
+
 t.test('a refused HOTKEYS START leaves no session, and keeps the running one', async (t) => {
   const scene = await Scene.start(t);
   const { cluster } = scene;

@@ -7,7 +7,7 @@ import type { HotKeysOrder, HotKeysSettings, Unconfirmed } from '../../../replic
 import { heaviest } from '../../../replica/load/tally.js';
 import { joined, totalOf } from '../../cluster-load.js';
 import { keyspaceOf, type Client } from '../client.js';
-import type { HotKeysReport } from '../hot-keys.js';
+import type { HotKeysReport, NoSession } from '../hot-keys.js';
 import { SYNTAX_ERROR } from '../replies.js';
 import type { ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
@@ -142,12 +142,17 @@ function fieldsOf(client: Client, reports: readonly HotKeysReport[], first: HotK
   ];
 }
 
+/** The reports of the session that most replicas have, or of the later one. A replica that has missed START has an earlier session. */
+function commonSession(reports: readonly HotKeysReport[]): readonly HotKeysReport[] {
+  const latestFirst = reports.toSorted((one, other) => other.startMs - one.startMs);
+  const sessions = latestFirst.map(({ startMs }) => reports.filter((each) => each.startMs === startMs));
+  return sessions.sort((one, other) => other.length - one.length)[0] ?? [];
+}
+
 function answerGet(client: Client, out: ReplyWriter, results: readonly string[], absent: readonly Unconfirmed[]): void {
-  const all = results.map((result) => JSON.parse(result) as HotKeysReport);
-  // A replica that has missed the last START reports an earlier session.
-  const lastMs = Math.max(...all.map(({ startMs }) => startMs));
-  const reports = all.filter(({ startMs }) => startMs === lastMs);
-  const missing = [...absent, ...all.filter(({ startMs }) => startMs !== lastMs)];
+  const all = results.map((result) => JSON.parse(result) as HotKeysReport | NoSession);
+  const reports = commonSession(all.filter((each) => 'startMs' in each));
+  const missing = [...absent, ...all.filter((each) => !reports.some(({ replica }) => replica === each.replica))];
   const [first] = reports;
   if (first === undefined) return out.nil();
   const unanswered: Field = ['unanswered-replicas', list(missing, (_, { replica }) => out.text(replica))];
@@ -160,7 +165,7 @@ function answerGet(client: Client, out: ReplyWriter, results: readonly string[],
   }
 }
 
-/** `answer` gets a result from each replica that has a session: a running one, unless the order is `get`. */
+/** `answer` gets a result from each replica that has a running session, and for the order `get` from each replica. */
 function plan({ server }: Client, order: HotKeysOrder, answer: OrderPlan['answer']): OrderPlan {
   return {
     name: `HOTKEYS ${order.action.toUpperCase()}`,
