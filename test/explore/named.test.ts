@@ -32,7 +32,7 @@ const OF_ADMISSION: readonly (readonly [sequence: string, advice: string])[] = [
   ['recover:n1 begin-add advance advance advance advance wipe:n1', 'no_answer, not_ready: repair'],
   ['recover:n1 begin-add advance advance advance stop:n4', 'no_answer'],
   ['rehost:n3', 'peer_not_admitted, addresses_differ'],
-  ['twin:n3 rehost:n3', 'peer_not_admitted, addresses_differ'],
+  ['twin:n3 rehost:n3', 'peer_not_admitted, addresses_differ, peer_not_admitted'],
   ['clone:n3', 'peer_not_admitted'],
   ['recover:n1 return:n3', 'peer_not_admitted'],
   ['placed rewind:majority', 'exited, tombstones_held, partitions_unavailable'],
