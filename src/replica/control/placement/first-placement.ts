@@ -1,4 +1,5 @@
 import type { ReplicaId } from '../../../base/brand.js';
+import { parseDatabaseName } from '../../../base/databases.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { preferredLeaders } from '../../../cluster/planner/leaders.js';
 import { plan } from '../../../cluster/planner/plan.js';
@@ -44,7 +45,10 @@ export function copiesOf({ placement }: KeyspaceConfig, replicas: number, region
   return placement.copies * (placement.perRegion ? regions : 1);
 }
 
-/** Chooses the initial placement of a new keyspace, on replicas that run. Throws bad_request if there are too few replicas. */
+/**
+ * Chooses the initial placement of a new keyspace, on replicas that run. Throws bad_request if there are too few replicas.
+ * An undeclared database begins with fewer copies instead: after `kvorum recover`, the keyspace whose options it takes has no more.
+ */
 export function firstPlacement(
   { engine, name, partitions, placement }: KeyspaceConfig,
   candidates: readonly Candidate[],
@@ -55,7 +59,7 @@ export function firstPlacement(
   const request = { partitions, factor, candidates, current: null, keyspace: name };
   const chosen = withoutAbsent(candidates, placement, isUp);
   const { assignment, violations } = plan({ ...request, candidates: chosen });
-  for (const violation of violations) {
+  for (const violation of parseDatabaseName(name) === null ? violations : []) {
     if (violation.rule !== 'copies') continue;
     const { placed, region, required } = violation;
     const where = region === null ? 'the cluster has' : `region ${region} has`;

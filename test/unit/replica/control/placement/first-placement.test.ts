@@ -1,4 +1,6 @@
 import t from 'tap';
+import { replicaId } from '../../../../../src/base/brand.js';
+import { firstPlacement } from '../../../../../src/replica/control/placement/first-placement.js';
 import { VirtualCluster } from '../../../../fixtures/virtual-cluster.js';
 import { controlOf, holders, put, settle } from '../members/support.js';
 
@@ -31,6 +33,21 @@ for (const engine of ['raft', 'semisync', 'lww', 'causal']) {
     t.strictSame([...failed], []);
   });
 }
+
+t.test(
+  'with too few replicas, as after a recovery, a database begins on those, and a keyspace is refused',
+  async (t) => {
+    const cluster = await VirtualCluster.start(t, {
+      hasDisks: true,
+      topology: { keyspaces: { default: { replicationFactor: 3 } } },
+    });
+    const [config] = cluster.topology.keyspaces;
+    const survivors = [{ id: replicaId('n3'), region: null, rack: null }];
+    const placed = (name: string) => firstPlacement({ ...config!, name }, survivors, () => true).assignment;
+    t.strictSame(placed('default.9'), [['n3']]);
+    t.throws(() => placed('orders'), { message: 'Each partition needs 3 replicas, and the cluster has 1' });
+  },
+);
 
 t.test('a keyspace that cannot begin fails only the probe that names it, also after a restart', async (t) => {
   const cluster = await VirtualCluster.start(t, {
