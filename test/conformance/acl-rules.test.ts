@@ -128,7 +128,9 @@ else {
     };
     const listed = async (user: User): Promise<Call> => {
       store(user);
-      return wordsOf(/^user app (.*)\r$/m.exec(await client.ask('ACL', 'LIST'))?.[1] ?? '');
+      const rules = wordsOf(/^user app (.*)\r$/m.exec(await client.ask('ACL', 'LIST'))?.[1] ?? '');
+      // Redis 7.4 refuses a rule for HOTKEYS, which came with 8.6.
+      return rules.filter((rule) => !/^[+-]hotkeys\b/.test(rule));
     };
     const faults: string[] = [];
     const compare = async (user: User, history: string, prng: Prng): Promise<void> => {

@@ -46,8 +46,8 @@ function subKeyOf(prng: Prng): string {
 }
 
 function edit(prng: Prng, tx: StagedTransaction, model: Model, key: string): void {
-  const old = prng.between(0, 9) === 0 || tx.get(key)?.type === undefined ? null : tx.collection(key, 'hash');
-  const collection = old ?? tx.create(key, 'hash');
+  const old = prng.between(0, 9) === 0 || tx.get(key)?.type === undefined ? null : tx.collection(key, 'set');
+  const collection = old ?? tx.create(key, 'set');
   const records = (old === null ? undefined : model.get(key)) ?? new Map<string, string>();
   for (let left = prng.between(1, 12); left > 0; left--) {
     const subKey = subKeyOf(prng);
