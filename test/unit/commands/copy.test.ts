@@ -10,7 +10,7 @@ function withRecords(count: number): CollectionState {
   const state = new CollectionState();
   const value = new Uint8Array(MIB);
   state.transact((tx) => {
-    const collection = tx.create('from', 'hash');
+    const collection = tx.create('from', 'set');
     for (; collection.length < count; collection.length++) collection.set(String(collection.length), value);
     tx.store(collection);
   });
@@ -20,7 +20,7 @@ function withRecords(count: number): CollectionState {
 t.test('a copy has the records of all its pages', async (t) => {
   withRecords(10).transact((tx) => {
     tx.copy('from', 'to');
-    t.equal((tx.collection('to', 'hash') as Collection).scan({ start: '', end: null, limit: 100 }).length, 10);
+    t.equal((tx.collection('to', 'set') as Collection).scan({ start: '', end: null, limit: 100 }).length, 10);
   });
 });
 
