@@ -11,6 +11,12 @@ import type { RespCommand } from './commands/command.js';
 import type { ReplyQueue } from './reply-queue.js';
 import { writeReply } from './reply-writer.js';
 
+/**
+ * The time after its client's close in which a pop has to find an element. A check that a lost message or an election delays
+ * would find later pushes, and their elements would be lost with the reply.
+ */
+const CLOSED_POP_MS = 50;
+
 const UNBLOCKED: Outcome = { kind: 'reply', reply: { error: 'UNBLOCKED client unblocked via CLIENT UNBLOCK' } };
 
 export interface BlockingConnection extends Pick<Client, 'address' | 'author' | 'closed' | 'closing' | 'server'> {
@@ -30,6 +36,7 @@ export class BlockingCall {
   readonly #connection: BlockingConnection;
   readonly #token: number;
   readonly #call: BlockedCall | null = null;
+  #cancelAbandon: (() => void) | null = null;
 
   constructor(
     connection: BlockingConnection,
@@ -50,7 +57,11 @@ export class BlockingCall {
 
   /** Abandons a command that waits for a client that has closed. A command that need not wait is part of the client's pipeline. */
   endIfClientClosed(): void {
-    if (this.isBlocked && this.#connection.hasClientClosed) this.abandon();
+    const { hasClientClosed, server } = this.#connection;
+    if (!hasClientClosed || this.hasEnded) return;
+    if (this.isBlocked) this.abandon();
+    else if (this.#call?.request.spec.writes === true)
+      this.#cancelAbandon ??= server.scheduler.after(CLOSED_POP_MS, () => this.abandon());
   }
 
   /** CLIENT UNBLOCK. Returns false if the command is not blocked. */
@@ -87,6 +98,7 @@ export class BlockingCall {
     if (this.isBlocked && !connection.closed) replies.slots.restart(this.#token, server.clock.monotonicMs());
     this.isBlocked = false;
     this.hasEnded = true;
+    this.#cancelAbandon?.();
     if (connection.closed) return;
     switch (outcome.kind) {
       case 'reply':

@@ -19,7 +19,7 @@ export interface HotKeysReport extends ReplicaReport {
   readonly cpu: { readonly process: string; readonly userMs: number; readonly systemMs: number };
 }
 
-/** What a replica without a session reports. */
+/** The report of a replica that has no HOTKEYS session. */
 export type NoSession = Pick<HotKeysReport, 'replica'>;
 
 interface Session {

@@ -100,6 +100,15 @@ export const REDIS_MUTANTS: readonly Mutant[] = [
     'nowMs * 1000',
   ),
   {
+    name: 'delayed-pop-for-closed-connection',
+    title: 'a pop whose check is delayed takes an element that is pushed after its client has left',
+    rule: 'none',
+    test: 'test/unit/api/resp/closing-client.test.ts',
+    edits: [
+      { file: 'src/api/resp/blocking-call.js', find: 'request.spec.writes === true', replace: 'request === null' },
+    ],
+  },
+  {
     name: 'script-ignores-told-time',
     title: "a script's TIME may be earlier than one that its connection was told",
     rule: 'none',

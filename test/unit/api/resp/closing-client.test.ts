@@ -1,6 +1,7 @@
 import { Buffer } from 'node:buffer';
 import { once } from 'node:events';
 import t, { type Test } from 'tap';
+import { assertDefined } from '../../../../src/base/assert.js';
 import { openRespSession } from '../../../fixtures/resp-session.js';
 import { encodeRequest, RawClient } from '../../../fixtures/resp-wire.js';
 import { until } from '../../../fixtures/until.js';
@@ -96,6 +97,33 @@ for (const [how, close] of Object.entries(CLOSES)) {
     const [, id] = /id=(\d+) (?:(?!id=).)*name=victim/.exec((await ask('CLIENT LIST'))[0] ?? '') ?? [];
     await ask(`CLIENT KILL ID ${id}`, 'CLIENT UNPAUSE');
     t.strictSame([await ask('GET n', 'EXISTS killed'), await clients()], [['2', ':0'], 1], 'a pause only delays');
+  });
+}
+
+for (const [how, close] of Object.entries(CLOSES)) {
+  t.test(`a pop whose check is delayed takes no element that is pushed after ${how}`, async (t) => {
+    const { cluster, connectTo, nodes, sleep } = await startVirtualRedis(t, { replicas: 3 });
+    await sleep(3000);
+    const leader = assertDefined(
+      nodes.find(({ keyspace }) => keyspace.leader()?.isSelf === true),
+      'a replica leads',
+    );
+    const follower = assertDefined(
+      nodes.find((node) => node !== leader),
+      'a replica follows',
+    );
+    const [pusher, worker] = [connectTo(leader), connectTo(follower)];
+    cluster.isolate(follower.id);
+    worker.send('BRPOP jobs 0');
+    await sleep(10);
+    close(worker);
+    await sleep(60);
+    cluster.isolate(follower.id, false);
+    pusher.send('LPUSH jobs a');
+    await sleep(3000);
+    pusher.send('LLEN jobs');
+    await sleep(500);
+    t.strictSame([pusher.take(), worker.take()], [[':1', ':1'], []]);
   });
 }
 
