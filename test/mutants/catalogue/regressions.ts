@@ -18,6 +18,13 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     edits: [edit('lab/sim/checks/semisync/histories', 'return isReplaced ?', 'return false ?')],
   },
   {
+    name: 'handover-counts-against-dead-owner',
+    title: "the check of a dead owner's key allows no downtime for a change of leader",
+    rule: 'none',
+    test: 'test/unit/lab/sim/clients/registration.test.ts',
+    edits: [edit('lab/sim/clients/mixed/registration', 'tenure !== counts.get(each)?.tenure', '!counts.has(each)')],
+  },
+  {
     name: 'identity-read-from-damaged-table',
     title: "reading the cluster's identity from a damaged system group ends the replica",
     rule: 'none',

@@ -128,15 +128,17 @@ export class Cluster {
     return !this.isSettingUp && !this.isDraining;
   }
 
-  /** Whether the leader of a key's partition is in a write stall. */
-  isStalled(key: string): boolean {
-    return this.replicas.some(({ served }) => {
+  /** Names the group and the term in which a leader takes writes to a key; null without a leader, and in a write stall. */
+  tenureOf(key: string): string | null {
+    const tenures = this.replicas.flatMap(({ served }) => {
       const keyspace = served?.keyspace(MIXED_KEYSPACE);
       const partition = keyspace?.partitions?.groups[keyspace.partitions.of(key)] ?? keyspace;
       const group = partition?.leader()?.isSelf === true ? partition.admin?.status().group : undefined;
       const member = group === undefined ? undefined : served?.members.get(group);
-      return member !== undefined && !isLeaderless(member) && member.isStalled;
+      if (member === undefined || isLeaderless(member)) return [];
+      return member.isStalled ? null : `${group} ${member.term}`;
     });
+    return tenures.length === 0 || tenures.includes(null) ? null : tenures.join();
   }
 
   /** Whether an error message names a damaged block of the group that is beyond repair. */

@@ -51,21 +51,25 @@ export class RegistrationClient implements MixedClient {
 
   /**
    * All owners die. In the healed cluster, no key may then outlast its time to live, whatever outages it has been credited with.
-   * A write stall is the one outage that a healed cluster still has, so a key's time counts from its partition's last one (kv/LEASES.md).
+   * A healed cluster still has write stalls, and hands partitions to their preferred leaders. Both are outages, so a key's time
+   * counts from the last one in its partition (kv/LEASES.md).
    */
   async finish(): Promise<void> {
     const { cluster, connection } = this.#parts;
     for (const { life } of this.#alive) life.abort();
     const owners = [...this.#dead, ...this.#alive].toSorted((one, other) => one.ttlMs - other.ttlMs);
-    const countedFromMs = new Map(owners.map((owner) => [owner, cluster.nowMs]));
+    const counts = new Map<Owner, { readonly tenure: string | null; readonly fromMs: number }>();
     for (const owner of owners) {
       for (;;) {
         const calledMs = cluster.nowMs;
-        for (const each of owners) if (cluster.isStalled(each.key)) countedFromMs.set(each, calledMs);
-        const passedMs = calledMs - (countedFromMs.get(owner) ?? 0);
+        for (const each of owners) {
+          const tenure = cluster.tenureOf(each.key);
+          if (tenure === null || tenure !== counts.get(each)?.tenure) counts.set(each, { tenure, fromMs: calledMs });
+        }
+        const passedMs = calledMs - (counts.get(owner)?.fromMs ?? 0);
         if (!(await connection.retryUntilDone(() => this.#isPresent(owner)))) break;
         if (passedMs > owner.ttlMs / (1 - TIME_DRIFT_MAX) + LATE_MS) {
-          const detail = `${owner.key} has ${owner.ttlMs} ms to live, and exists ${Math.round(passedMs)} ms after its owner's death and the last write stall`;
+          const detail = `${owner.key} has ${owner.ttlMs} ms to live, and exists ${Math.round(passedMs)} ms after its owner's death and the last outage`;
           throw new Violation('dead-owner-gone', detail);
         }
         await cluster.sleep(POLL_MS);
