@@ -18,6 +18,13 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     edits: [edit('lab/sim/checks/semisync/histories', 'return isReplaced ?', 'return false ?')],
   },
   {
+    name: 'unheard-clock-dates-history',
+    title: "the archive's checks date all later writes by the fast clock of a replica that has heard no peer",
+    rule: 'none',
+    test: 'test/unit/lab/sim/checks/archive/histories.test.ts',
+    edits: [edit('lab/sim/checks/archive/histories', 'const shownMs = stampMs > 0 ?', 'const shownMs = true ?')],
+  },
+  {
     name: 'handover-counts-against-dead-owner',
     title: "the check of a dead owner's key allows no downtime for a change of leader",
     rule: 'none',

@@ -117,11 +117,13 @@ export class PartitionHistories implements Observer {
       // While two clocks are in dispute, replicas show the earlier one, and the median is the right one.
       const wallsMs = this.#replicas().map(({ wallMs }) => wallMs);
       const medianMs = wallsMs.sort((one, other) => one - other)[(wallsMs.length - 1) >> 1] ?? 0;
-      this.latestMs = Math.max(this.latestMs, process.served?.time.nowMs() ?? 0, medianMs);
       const batch = kind === 'commands' ? decodeBatch(payload) : null;
       const commands = batch?.ok === true ? batch.commands : [];
       const lagMs = batch === null ? 0 : lagMsOf(lagOf(payload));
       const stampMs = batch === null ? 0 : timeOf(payload) + lagMs;
+      // The clock of a replica that has heard no peer reaches the archive only through a timestamp.
+      const shownMs = stampMs > 0 ? (process.served?.time.nowMs() ?? 0) : 0;
+      this.latestMs = Math.max(this.latestMs, shownMs, medianMs);
       // The cluster time pauses when it is corrected backwards, whereas a group's time runs on, and slews.
       const ranOnMs = Math.min(stampMs, this.#nowMs() + this.#aheadMs, this.latestMs + RIGHT_MS);
       step = {

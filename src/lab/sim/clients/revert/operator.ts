@@ -31,7 +31,7 @@ export interface OperatorOptions extends Omit<CommandOptions, 'fault' | 'beforeR
 
 /** Runs the production commands, and repeats one that was killed, stands still or has failed. */
 export class Operator {
-  /** The error of the last command that has failed. */
+  /** Why the last command has failed, or has not begun. */
   lastError = 'none';
   readonly #options: OperatorOptions;
   readonly #prng: Prng;
@@ -131,6 +131,7 @@ export class Operator {
     const { cluster } = this.#options;
     for (const untilMs = cluster.nowMs + PASSING_MS; cluster.nowMs < untilMs; await cluster.sleep(PAUSE_MS / 4))
       if (cluster.replicas.every(({ served }) => (served?.time.nowMs() ?? Infinity) > atMs + 1)) return true;
+    this.lastError = `the cluster's time has not passed ${atMs}, so no undo begins`;
     return false;
   }
 

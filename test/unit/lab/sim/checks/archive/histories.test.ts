@@ -10,17 +10,18 @@ import type { StoredRecord } from '../../../../../../src/storage/wal/unit-encode
 
 const GROUP = 'app/0';
 
-/** One replica that applies entries. The digest of its state is the index of the last one. */
-function recorded() {
+/** One of `replicas` replicas applies entries. The digest of its state is the index of the last one. */
+function recorded(replicas = 1) {
   const state = { trueMs: 0, shownMs: 0, index: 0, revision: 0 };
+  const clocks = new Map<string, number>();
   const process = {
     wallMs: 0,
-    served: { time: { nowMs: () => state.shownMs, ahead: () => new Map() } },
+    served: { time: { nowMs: () => state.shownMs, ahead: () => clocks } },
     memberOf: () => ({ appliedIndex: state.index, revision: state.revision, digest: () => String(state.index) }),
   } as unknown as SimProcess;
   const histories = new PartitionHistories(
     () => state.trueMs,
-    () => [process],
+    () => Array.from({ length: replicas }, () => process),
   );
   /** Applies a write with a timestamp, or else an entry without commands. */
   const apply = (trueMs: number, shownMs: number, stampMs?: number, group = GROUP): void => {
@@ -50,7 +51,7 @@ function recorded() {
       return (error as Violation).invariant;
     }
   };
-  return { apply, histories, log, restore };
+  return { apply, clocks, histories, log, restore };
 }
 
 t.test('a write is due at its timestamp only as far as a pause of the cluster time explains it', (t) => {
@@ -108,5 +109,18 @@ t.test('the writes after a split are due no earlier than the last batch before i
   t.doesNotThrow(afterSplitOf('app~7/0')(10_400));
   t.throws(afterSplitOf('app~7/0')(10_510), /lacks the writes of app~7x2\/0/);
   t.throws(afterSplitOf('app~3/0')(10_400), /lacks the writes of app~7x2\/0/, 'a dropped keyspace is no parent');
+  t.end();
+});
+
+t.test('the fast clock of a replica that has heard no peer counts only with a timestamp', (t) => {
+  const afterFirstEntry = (stampMs?: number) => {
+    const { apply, clocks, restore } = recorded(3);
+    apply(0, 3_610_000, stampMs);
+    clocks.set('n1', 3_600_000).set('n2', 0).set('n3', 0);
+    apply(100, 10_100, 10_100);
+    return restore(1, 10_200);
+  };
+  t.equal(afterFirstEntry(), 'restore-complete');
+  t.equal(afterFirstEntry(3_610_000), null);
   t.end();
 });
