@@ -105,7 +105,7 @@ export class RecordChecks implements Observer {
     if (installed) this.#installed.set(`${id} ${log}`, membership);
   }
 
-  /** Checks that a replica which serves a read from its local state is a voter of the group. */
+  /** Checks that a replica which serves a read from its local state is a voter of the group, or a learner of an unplaced group. */
   onServed(process: SimProcess, group: GroupId): void {
     const member = process.memberOf(group);
     const status =
@@ -116,6 +116,8 @@ export class RecordChecks implements Observer {
           : this.#statusOf(process, member);
     // Metadata changes are propagated by a read at every replica, learners included.
     if (status === 'voter' || (status === 'learner' && group === SYSTEM_GROUP)) return;
+    // A learner serves like any follower, except as the destination of a move, which does not hold the partition yet.
+    if (status === 'learner' && member?.engine === 'raft' && this.#isUnplaced(process, group)) return;
     // The turn that removes a member also completes the reads whose read index it requested as a voter.
     if (member?.engine === 'raft' && this.#voters.has(member)) return;
     if (member?.engine === 'semisync' && this.#isRemovedUnawares(process, group)) return;
@@ -148,13 +150,23 @@ export class RecordChecks implements Observer {
    * A leaderless member's status by its own records. A leaving member keeps its data until the others confirm they have
    * it.
    */
-  #statusIn({ id }: SimProcess, group: GroupId): string {
+  #statusIn(process: SimProcess, group: GroupId): string {
+    if (this.#isUnplaced(process, group)) return 'voter';
+    const { holders = [], leaving = [] } = this.#placeAt(process, group) ?? {};
+    return holders.includes(process.id) || leaving.includes(process.id) ? 'voter' : 'no holder';
+  }
+
+  /** True if every replica holds the group, by the replica's own records. */
+  #isUnplaced(process: SimProcess, group: GroupId): boolean {
+    const place = this.#placeAt(process, group);
+    return place === null ? !isOfRecord(group) : !place.isPlaced;
+  }
+
+  #placeAt({ id }: SimProcess, group: GroupId): ReturnType<typeof placeOf> {
     const { earlier = [], records = [] } = this.#last.get(id) ?? {};
     // After applying a drop or the end of a split, a replica uses the former groups until its next tick.
     const former = [...earlier.slice(0, 1), ...this.#withinTick(earlier.slice(1))];
-    const place = former.reduce((found, each) => found ?? placeOf(each.records, group), placeOf(records, group));
-    if (place === null ? !isOfRecord(group) : !place.isPlaced) return 'voter'; // Every replica holds it.
-    return place?.holders.includes(id) === true || place?.leaving.includes(id) === true ? 'voter' : 'no holder';
+    return former.reduce((found, each) => found ?? placeOf(each.records, group), placeOf(records, group));
   }
 }
 

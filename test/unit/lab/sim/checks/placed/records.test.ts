@@ -82,3 +82,22 @@ t.test('a holder may serve a dropped keyspace until its next tick, however many 
   nowMs = 11;
   t.throws(() => checks.onServed(process, group), /read-by-member/);
 });
+
+t.test('a raft learner may serve a keyspace that every replica holds, but no placed partition', async (t) => {
+  const group = 'app~8/0' as GroupId;
+  const serve = (membershipStatus: string, placement?: object): void => {
+    const record = { config: { name: 'app', engine: 'raft', partitions: 1, placement }, database: 99 };
+    const source = Buffer.from(JSON.stringify(record));
+    const item = { source, start: 0, end: source.length, createRevision: 8, modRevision: 8 };
+    const scan = ({ start }: { start: string }) => ({ items: [[`${start}app`, item]], next: null });
+    const member = { revision: 8, reader: { scan, get: () => undefined } };
+    const process = { ...processWith(group, membershipStatus), member } as unknown as SimProcess;
+    const checks = new RecordChecks();
+    checks.onTurn(process);
+    checks.onServed(process, group);
+  };
+  t.doesNotThrow(() => serve('learner'));
+  t.throws(() => serve('learner', { copies: 2 }), /read-by-member/, 'placed');
+  t.throws(() => serve('removed'), /read-by-member/, 'removed');
+  t.throws(() => new RecordChecks().onServed(processWith(group, 'learner'), group), /read-by-member/, 'no record');
+});
