@@ -1,12 +1,13 @@
 import { assertDefined } from '../../../../base/assert.js';
 import type { ReplicaId } from '../../../../base/brand.js';
 import { parseDatabaseName } from '../../../../base/databases.js';
-import { KvorumError } from '../../../../base/errors/error.js';
+import { isKvorumError, KvorumError } from '../../../../base/errors/error.js';
 import { queuedKey } from '../../../../base/queued-key.js';
 import { LEASES_LEVEL } from '../../../../kv/feature-level.js';
 import type { Operation } from '../../../../kv/types.js';
 import type { Keyspace, WriteWaiter } from '../../../../replica/router.js';
 import type { SystemControl } from '../../../../replica/system-control.js';
+import { isFull } from '../../checks/mixed/cache.js';
 import { putOf } from '../../clients/mixed/client.js';
 import type { Served } from '../../world/served.js';
 import { Violation, type SimProcess, type World } from '../../world/types.js';
@@ -37,6 +38,14 @@ export function keyspaceAt(served: Served, name: string): Keyspace {
 
 export function systemAt({ router }: Served): SystemControl {
   return assertDefined(router.system, 'a mixed world has a system group');
+}
+
+/** Removes the bound of a keyspace that is full by a recount, as its operator would. Any other bound stays. */
+async function makeRoom(served: Served, name: string): Promise<void> {
+  const keyspace = keyspaceAt(served, name);
+  const readers = (keyspace.partitions?.groups ?? [keyspace]).flatMap(({ reader }) => reader ?? []);
+  const { bound } = served.router.accounts.of(name);
+  if (bound !== null && isFull(readers, bound)) await systemAt(served).setBound(name, { maxBytes: 0 });
 }
 
 /** A world without random faults in which one disaster takes place, and the requests of its operator and lock holder. */
@@ -134,7 +143,12 @@ export class Aftermath {
     const key = queuedKey(`disaster:${tag}:~`, 0);
     const put: Operation = { ...putOf(key, ''), ttlMs: LEASE_MS, isLock: true, lease: 'queued' };
     const take = (served: Served): Promise<number> =>
-      written((waiter) => keyspaceAt(served, name).submit({ operations: [put], level: LEASES_LEVEL }, waiter, 0));
+      written((waiter) => keyspaceAt(served, name).submit({ operations: [put], level: LEASES_LEVEL }, waiter, 0)).catch(
+        async (error: unknown) => {
+          if (isKvorumError(error) && error.code === 'keyspace_full') await makeRoom(served, name);
+          throw error;
+        },
+      );
     return this.ask(`the lock ${tag} in ${name}`, take, at);
   }
 }
