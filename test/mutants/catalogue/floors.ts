@@ -66,4 +66,11 @@ export const FLOOR_MUTANTS: readonly Mutant[] = [
     ],
     plan: plans.RECREATED,
   },
+  {
+    name: 'restore-before-identity',
+    title: "a new cluster's identity undoes the note of a restore, and later keyspaces begin with small revisions",
+    rule: 'none',
+    test: 'test/unit/replica/routing/restored-revision.test.ts',
+    edits: [edit('replica/routing/restored-revision', 'readIdentity(reader) === null', 'false')],
+  },
 ];
