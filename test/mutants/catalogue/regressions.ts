@@ -259,4 +259,25 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     test: 'test/unit/replica/control/founding/bootstrap.test.ts',
     edits: [edit('replica/control/founding/bootstrap', 'this.#refused ??= text;', ';')],
   },
+  {
+    name: 'database-refused-after-recovery',
+    title: 'a recovered cluster with too few replicas refuses the first write to a database',
+    rule: 'none',
+    test: 'test/unit/replica/control/placement/first-placement.test.ts',
+    edits: [edit('replica/control/placement/first-placement', 'mayLackCopies ? [] : violations', 'violations')],
+  },
+  {
+    name: 'database-short-of-copies',
+    title: 'a database begins with fewer copies in a cluster that was never recovered',
+    rule: 'none',
+    test: 'test/unit/replica/control/catalog/database-copies.test.ts',
+    edits: [edit('replica/control/placement/first-placement', 'isRecovered && ', '')],
+  },
+  {
+    name: 'database-with-quorum-zero',
+    title: 'a semisync database with followers takes write quorum 0 from a recovered keyspace, and refuses all writes',
+    rule: 'none',
+    test: 'test/unit/replica/control/catalog/database-copies.test.ts',
+    edits: [edit('replica/control/catalog/databases', 'Math.max(least, ', 'Math.max(')],
+  },
 ];

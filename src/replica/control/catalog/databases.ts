@@ -152,10 +152,12 @@ export class Databases implements DatabaseControl {
     const keyspace = this.#options.keyspace(like.name);
     const statuses = (keyspace?.partitions?.groups ?? [keyspace]).map((each) => each?.admin?.status().engine);
     const quorums = statuses.flatMap((status) => (status?.engine === 'semisync' ? status.writeQuorum : []));
+    // A recovered keyspace has write quorum 0 until it gets a follower, and a group with followers rejects that value.
+    const least = config.allowAsync ? 0 : 1;
     return {
       ...config,
       leader: keyspace?.leader()?.id ?? replica.self,
-      writeQuorum: quorums.length === 0 ? config.writeQuorum : Math.max(...quorums),
+      writeQuorum: quorums.length === 0 ? config.writeQuorum : Math.max(least, ...quorums),
     };
   }
 }

@@ -15,6 +15,7 @@ import type { Command, CommandResult, Guard, Operation } from '../../../kv/types
 import { scriptCache } from '../../../lua/index.js';
 import type { ClusterLevelView, Keyspace } from '../../router.js';
 import type { SplitProgress, SystemControl } from '../../system-control.js';
+import { readRecoveries } from '../founding/cluster-identity.js';
 import type { Roster } from '../members/roster.js';
 import { submitTo } from '../metadata/record-store.js';
 import { Databases, type DatabasesOptions } from './databases.js';
@@ -240,7 +241,10 @@ export class RuntimeKeyspaces implements SystemControl {
       if (membership.voters.length === 0) throw new KvorumError('starting', 'The cluster has no members yet');
       // The founders of a new cluster all run, although some of their links may still be connecting.
       const isUp = (id: ReplicaId): boolean => group.isUp(id) || (origin === 'topology' && group.member.raft.term <= 1);
-      const placement = firstPlacement(config, candidates, isUp);
+      // A shortage that drained or leaving voters cause is not due to a recovery.
+      const isRecovered =
+        candidates.length === membership.voters.length && readRecoveries(group.member.reader).length > 0;
+      const placement = firstPlacement(config, candidates, isUp, isRecovered);
       const database = origin === 'topology' ? this.#positionOf(name) : this.databases.numberFor(config);
       const isCreated = origin === 'created' && database < KEYSPACES_MAX;
       const record: KeyspaceRecord = {

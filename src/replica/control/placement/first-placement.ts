@@ -47,19 +47,22 @@ export function copiesOf({ placement }: KeyspaceConfig, replicas: number, region
 
 /**
  * Chooses the initial placement of a new keyspace, on replicas that run. Throws bad_request if there are too few replicas.
- * An undeclared database begins with fewer copies instead: after `kvorum recover`, the keyspace whose options it takes has no more.
+ * If `kvorum recover` has caused the shortage (`isRecovered`), an undeclared database begins with fewer copies instead,
+ * because the default keyspace has no more.
  */
 export function firstPlacement(
   { engine, name, partitions, placement }: KeyspaceConfig,
   candidates: readonly Candidate[],
   isUp: (id: ReplicaId) => boolean,
+  isRecovered: boolean,
 ): Pick<KeyspaceRecord, 'assignment' | 'leaders' | 'target'> {
   if (placement === undefined) return {};
   const factor = factorOf(placement, candidates);
   const request = { partitions, factor, candidates, current: null, keyspace: name };
   const chosen = withoutAbsent(candidates, placement, isUp);
   const { assignment, violations } = plan({ ...request, candidates: chosen });
-  for (const violation of parseDatabaseName(name) === null ? violations : []) {
+  const mayLackCopies = isRecovered && parseDatabaseName(name) !== null;
+  for (const violation of mayLackCopies ? [] : violations) {
     if (violation.rule !== 'copies') continue;
     const { placed, region, required } = violation;
     const where = region === null ? 'the cluster has' : `region ${region} has`;

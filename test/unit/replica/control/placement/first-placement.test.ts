@@ -43,8 +43,8 @@ t.test(
     });
     const [config] = cluster.topology.keyspaces;
     const survivors = [{ id: replicaId('n3'), region: null, rack: null }];
-    const placed = (name: string) => firstPlacement({ ...config!, name }, survivors, () => true).assignment;
-    t.strictSame(placed('default.9'), [['n3']]);
+    const placed = (name: string) => firstPlacement({ ...config!, name }, survivors, () => true, true).assignment;
+    t.doesNotThrow(() => t.strictSame(placed('default.9'), [['n3']]));
     t.throws(() => placed('orders'), { message: /^Each partition needs 3 replicas, and the cluster has 1$/ });
   },
 );
