@@ -119,7 +119,7 @@ t.test('they outlast a restart, a backup and an export', async (t) => {
     t.strictSame(await talk('FLUSHDB'), ['+OK']);
     const { exit, stderr } = await kvorum(...words.filter((word) => word !== '--verify'));
     t.equal(exit, 0, stderr);
-    if (words.includes('--verify')) t.matchStrict(await kvorum(...words), { exit: 0 });
+    if (words.includes('--verify')) t.matchStrict(await kvorum(...words, '--keyspace', 'default'), { exit: 0 });
     await holdsKeys('n2', 'default');
     t.strictSame(await talk(`HLEN ${LONG}g`), [':600']);
   }

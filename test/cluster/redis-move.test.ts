@@ -115,7 +115,12 @@ t.test('from Redis and Valkey to Kvorum, and back', async (t) => {
     run([...args, '--node', leader.endpoints.http ?? ''], options);
   const target = await redisClientOf(t, leader);
   const empty = (): Promise<void> =>
-    runAll(target, [['FUNCTION', 'FLUSH'], ...DATABASES.flatMap((database) => [['SELECT', database], ['FLUSHDB']])]);
+    runAll(target, [
+      ['FUNCTION', 'FLUSH'],
+      ['SELECT', '1'],
+      ['DEL', 'weak'],
+      ...DATABASES.flatMap((database) => [['SELECT', database], ['FLUSHDB']]),
+    ]);
   const exported = async (t: Test, format: string, exit: number, stderr: RegExp): Promise<string> => {
     const outcome = await kvorum(['export', '--format', format]);
     t.matchStrict({ exit: outcome.exit, stderr: outcome.stderr }, { exit, stderr });
@@ -380,7 +385,7 @@ t.test('a dry run lists what the import then leaves out', async (t) => {
   writeFileSync(base, Buffer.concat([bytes, bytes]));
   const { stderr } = await kvorum([base, '--dry-run']);
   t.matchStrict(stderr, new RegExp(`left out: the ${bytes.length} bytes of .* behind the end of its RDB data`));
-  t.matchStrict(stderr, containing('holds only the writes before the last rewrite'));
+  t.matchStrict(stderr, containing('left out: the writes since the last rewrite'));
   const marked = await kvorum(['-', '--dry-run'], { input: Buffer.concat([bytes, Buffer.alloc(40, 'f')]) });
   t.notMatch(marked.stderr, 'behind the end', 'the mark of redis-cli --rdb is no data');
 

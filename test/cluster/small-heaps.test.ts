@@ -71,13 +71,16 @@ t.test('a heap of 128 MiB replays a log whose entries together change 800,000 re
 t.test('a replica that cannot replay an entry names a heap with which it can', async (t) => {
   t.setTimeout(PATIENCE_MS);
   const cluster = await clusterOf(t, 1);
-  await logUnflushed(t, cluster.dataDir, [copies(50)]);
+  // COPY builds its result outside the heap, whereas SADD to an existing set keeps each change in the heap.
+  const members = Array.from({ length: 15_000 }, (_, at) => String(at));
+  const adds = Array.from({ length: 50 }, (_, at) => call('sadd', `copy${at}`, ...members));
+  await logUnflushed(t, cluster.dataDir, [copies(50), adds]);
   await cluster.start('n1', heap(128)).catch(() => undefined); // The process may end before it listens.
   const small = assertDefined(await cluster.process('n1').ended, 'n1 was started');
   t.equal(small.exit, 5);
   t.equal(small.stderr.match(/replica_exited/g)?.length, 1, 'it does not try again');
   await cluster.start('n1', heap(Number(/--max-old-space-size=(\d+)/.exec(small.stderr)?.[1])));
-  t.equal(await sizeOf(cluster, 'copy49'), ':20000\r\n');
+  t.equal(await sizeOf(cluster, 'copy49'), ':35000\r\n');
 });
 
 /** Lets CLIENTS clients, spread over the replicas, repeat each request in turn. One round of all requests takes LOAD_MS. */

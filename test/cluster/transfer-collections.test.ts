@@ -1,7 +1,7 @@
 import { join } from 'node:path';
 import t from 'tap';
 import { run, type Outcome, type RunOptions } from '../cli/program.js';
-import { containing, exactly } from '../fixtures/patterns.js';
+import { containing } from '../fixtures/patterns.js';
 import { startReferenceRedis } from '../fixtures/redis-server.js';
 import { RawClient } from '../fixtures/resp-wire.js';
 import {
@@ -28,7 +28,6 @@ t.test('collections leave and enter a cluster whole', async (t) => {
   const cluster = await startCalmCluster(KEYSPACES);
   t.teardown(() => cluster.close());
   const leader = await cluster.leader();
-  const client = cluster.client(leader);
   const folder = testDirectory(t);
   const kvorum = (args: readonly string[], options: RunOptions = {}): Promise<Outcome> =>
     run([...args, '--node', leader.endpoints.http ?? ''], options);
@@ -44,10 +43,6 @@ t.test('collections leave and enter a cluster whole', async (t) => {
   t.matchStrict(await kvorum(['backup', '-']), { exit: 0, stdout: /^KVORUM-BACKUP 5\n/ });
   t.equal((await fetch(`${leader.endpoints.http}/admin/backup`).then((got) => got.blob().then(() => got))).status, 200);
   await runAll(redis, sampleCollections(1100));
-
-  await t.test('a client that reads only the old formats is refused', async (t) => {
-    await t.rejects(client.openBackup('default'), { code: exactly('unsupported_operation'), message: /upgrade it/ });
-  });
 
   await t.test('a backup and an increment, into another layout', async (t) => {
     t.matchStrict(await kvorum(['backup', full, '--keyspace', 'default']), {

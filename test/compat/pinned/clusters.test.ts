@@ -163,7 +163,9 @@ async function restoresBackups(t: Test, recording: string): Promise<void> {
   const { exit, stderr } = await run(restore, { cwd: folder });
   t.equal(exit, 0, stderr);
   t.ok((facts.savedWrites ?? 0) > 0, 'the backups hold writes');
-  await holdsAll(t, cluster, { ...facts, hasUser: false }, facts.writes.slice(0, facts.savedWrites ?? 0));
+  // The backups of 0.2 hold no users.
+  const hasUser = recording !== RELEASES[1];
+  await holdsAll(t, cluster, { ...facts, hasUser }, facts.writes.slice(0, facts.savedWrites ?? 0));
 }
 
 async function exportsAndRecovers(t: Test, recording: string): Promise<void> {

@@ -64,10 +64,13 @@ const LIMITERS: readonly Scenario[] = [
     const loaded = store.init({ windowMs: HOUR_MS } as never);
     return async () => (await loaded.then(() => store.increment(key))).totalHits <= LIMIT;
   }),
-  limiter('sliding-window-rate-limiter', (redis, key) => {
-    const limits = windows.SlidingWindowRateLimiter.createLimiter({ redis, interval: HOUR_MS });
-    return async () => Boolean((await limits.reserve(key, LIMIT)).token);
-  }),
+  {
+    refusedIn: ['merging'],
+    ...limiter('sliding-window-rate-limiter', (redis, key) => {
+      const limits = windows.SlidingWindowRateLimiter.createLimiter({ redis, interval: HOUR_MS });
+      return async () => Boolean((await limits.reserve(key, LIMIT)).token);
+    }),
+  },
   limiter('async-ratelimiter', (db, id) => {
     const limits = new (installed('async-ratelimiter'))({ db, id, max: LIMIT, duration: HOUR_MS });
     return async () => (await limits.get()).remaining > 0;
