@@ -3,6 +3,7 @@ import { join } from 'node:path';
 import t, { type Test } from 'tap';
 import { run } from '../../cli/program.js';
 import { retryUntil } from '../../fixtures/until.js';
+import { logged } from './logged.js';
 import { RepairingCluster } from './repairing-cluster.js';
 
 /** A cluster that n1 has formed alone, and that has grown to three. */
@@ -58,10 +59,9 @@ t.test('the returning disk of a replica that has joined repeats no write that th
   cluster.wipe('n3');
   renameSync(unmounted, dir);
   await cluster.start('n3');
-  const isDone = async (): Promise<true | undefined> => readdirSync(join(dir, 'returned')).length === 0 || undefined;
-  await retryUntil('the end of the returned writes', isDone);
+  await retryUntil('the retirement of the disk', () => logged(cluster, 'n3', 'data_dir_set_aside').at(0));
   await cluster.ready();
-  t.equal((await cluster.ask('n1', 'GET', path)).status, 404);
+  for (const id of cluster.ids) t.equal((await cluster.ask(id, 'GET', path)).status, 404, id);
 });
 
 t.test('the first replica waits for the members in its note, and without one for silent members', async (t) => {
