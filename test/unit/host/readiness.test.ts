@@ -7,6 +7,7 @@ import { containing, exactly } from '../../fixtures/patterns.js';
 import { Caller } from '../../fixtures/replica/caller.js';
 import { startRaft } from '../../fixtures/replica/engine-clusters.js';
 import { VirtualCluster, type VirtualNode } from '../../fixtures/virtual-cluster.js';
+import { add, change, put, remove, REPLICAS, settle } from '../replica/control/members/support.js';
 
 const GROUP = `group ${groupId('default', 0)}`;
 
@@ -93,4 +94,23 @@ t.test('a replica whose snapshot cannot be stored is not ready, and gives the re
   full = false;
   await cluster.until('there is room', () => check(away)?.ok);
   await cluster.until('it has everything', () => away.member.appliedIndex === leader.member.appliedIndex);
+});
+
+t.test('a removed replica whose groups have never begun says that it was removed', async (t) => {
+  const topology = { replicas: REPLICAS, repair: { auto: false } };
+  const cluster = await VirtualCluster.start(t, { hasDisks: true, topology });
+  await cluster.start('n4');
+  t.equal(await change(cluster, 'n1', add('n4')), 'ok');
+  await settle(cluster, 'n1');
+  await cluster.wipe('n4');
+  await cluster.start('n4');
+  await cluster.sleep(1000);
+  await cluster.stop('n4');
+  t.equal(await change(cluster, 'n1', remove('n4')), 'ok');
+  await settle(cluster, 'n1');
+
+  const { replica, router } = await cluster.start('n4');
+  await cluster.until('the refusal', () => replica.cluster.ownStatus === 'removed');
+  t.strictSame(router.readiness().find(({ name }) => name === GROUP)?.detail, 'removed from the cluster');
+  t.equal(await put(cluster, 'n4', 'default', 'k'), 'not_member');
 });

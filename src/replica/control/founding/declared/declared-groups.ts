@@ -184,11 +184,11 @@ export class DeclaredGroups {
     return this.#hasRecordedVoters(group) || this.#waiting.has(group) || this.#behind.has(group);
   }
 
-  /** Why the group has not begun here; null if it has. */
+  /** Why the group has not begun here; null if it has, or if this replica was removed and so awaits nothing. */
   waitsBecause(group: GroupId): string | null {
     const config = this.#waiting.get(group);
-    if (config === undefined) return null;
     const { self, system } = this.#options;
+    if (config === undefined || system.membershipStatus === 'removed') return null;
     const recorded = declarationOf(this.#applied, config.name)?.config;
     if (recorded && this.isUnrecorded(group)) {
       const { engine, hashSeed = 0, name, partitions } = recorded;
