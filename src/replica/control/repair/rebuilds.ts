@@ -333,7 +333,8 @@ export class Rebuilds {
     const attempt = this.#attemptOf(member);
     if (attempt.wholeAt === null && !member.caughtUp) return false;
     attempt.wholeAt ??= index;
-    if (member.checkpointIndex >= attempt.wholeAt) return true;
+    // A silent member may have checkpointed its replayed log before a peer named the founders.
+    if (member.checkpointIndex >= attempt.wholeAt && !member.checkpointLacksMembership) return true;
     if (attempt.isCheckpointing) return false;
     attempt.isCheckpointing = true;
     member.checkpointNow().then(

@@ -1,7 +1,7 @@
 import { groupLabel, type GroupId, type ReplicaId } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
 import { hasLeader } from '../../../base/engines.js';
-import { isKvorumError, type KvorumError } from '../../../base/errors/error.js';
+import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
 import type { Prng } from '../../../base/prng.js';
 import type { KeyspaceConfig } from '../../../config/topology.js';
 import {
@@ -15,7 +15,7 @@ import { readVote } from '../../../engines/semisync/vote.js';
 import type { RejoinFloor } from '../../../storage/repair-record.js';
 import type { RecoveredGroup } from '../../../storage/storage.js';
 import { isLeaderless, type AnyMember, type MemberMap } from '../../groups/any-member.js';
-import type { MemberStart } from '../../groups/groups.js';
+import { isOfRecord, type MemberStart } from '../../groups/groups.js';
 import type { RepairStatus } from '../../repair-status.js';
 import type { ReplicaOptions } from '../../replica-options.js';
 import type { ClusterAdmission } from '../admission/admission.js';
@@ -420,6 +420,11 @@ export class Repair {
       // The rest of the start reads this small group too, where damage would fail every start alike.
       if (group === SYSTEM_GROUP && this.isOn) Array.from(this.#options.storage.checkpoint(group).range('', null));
       if (group === SYSTEM_GROUP && this.#hasSkippedSystemGroup) this.#rebuilds.addAll();
+      if (this.#hasLostFounders(group, config, start))
+        throw new KvorumError(
+          'checkpoint_corrupt',
+          `Group ${group}: the checkpoint with the initial membership is missing`,
+        );
       return this.#create(group, config, start);
     } catch (error) {
       if (!isDamage(error) || !this.isOn || this.#host.copiesOf(config) < (group === SYSTEM_GROUP ? 3 : 2)) throw error;
@@ -443,6 +448,19 @@ export class Repair {
     const { storage } = this.#options;
     if (!this.isReplacement || this.isRebuilding(SYSTEM_GROUP) || storage.formation?.formed === true) return false;
     return storage.checkpoint(SYSTEM_GROUP).mark === null;
+  }
+
+  /**
+   * Whether a rebuilt Raft group of the topology has lost its checkpoint, and with it the only record of its members. A
+   * complete log then restores the keys, but no vote.
+   */
+  #hasLostFounders(group: GroupId, { engine }: KeyspaceConfig, { membership }: MemberStart): boolean {
+    if (engine !== 'raft' || group === SYSTEM_GROUP || isOfRecord(group) || membership.voters.length > 0) return false;
+    if (!this.isOn || !this.isReplacement || this.isRebuilding(group)) return false;
+    const { storage } = this.#options;
+    const entries = storage.log.recovered.get(group)?.entries ?? [];
+    if (entries.length === 0 || entries.some(({ kind }) => kind === 'membership')) return false;
+    return storage.checkpoint(group).mark === null;
   }
 
   /** Whether the group's store opens, and has a checkpoint. */

@@ -366,6 +366,11 @@ export abstract class OrderedMember<Event, Effects extends OrderedEffects, Extra
     return this.applied.checkpointIndex;
   }
 
+  /** See Transfers.checkpointLacksMembership. */
+  get checkpointLacksMembership(): boolean {
+    return this.transfers.checkpointLacksMembership;
+  }
+
   get dataBytes(): number {
     return this.transfers.dataBytes;
   }

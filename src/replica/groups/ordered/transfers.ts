@@ -109,7 +109,7 @@ export class Transfers<Extra extends object> extends StateTransfers {
       },
       mark: (evenEmpty) => {
         const { index, term } = state;
-        const isNew = index > (store.mark?.index ?? (evenEmpty ? -1 : 0));
+        const isNew = index > (store.mark?.index ?? (evenEmpty ? -1 : 0)) || this.checkpointLacksMembership;
         return isNew ? { index, term, ...this.#options.inForceAt(index) } : null;
       },
       termOf: (_log, index) =>
@@ -130,6 +130,14 @@ export class Transfers<Extra extends object> extends StateTransfers {
         logger.info('checkpoint_written', { group, index, cutIndex });
       },
     });
+  }
+
+  /** True if the member has learned a membership since it wrote a checkpoint without one. That checkpoint is outdated at any index. */
+  get checkpointLacksMembership(): boolean {
+    const { member, state } = this.#options;
+    if (member.store.mark?.membership.membership.voters.length !== 0 || this.#options.termOf(state.index) === null)
+      return false;
+    return this.#options.inForceAt(state.index).membership.membership.voters.length > 0;
   }
 
   /** Streams the checkpoint to a member. If there is none yet, one is written first, even of an empty state. */
