@@ -1,5 +1,5 @@
 import t, { type Test } from 'tap';
-import { groupId } from '../../../../../../src/base/brand.js';
+import { groupId, type GroupId } from '../../../../../../src/base/brand.js';
 import type { SemisyncMember } from '../../../../../../src/replica/groups/semisync/member.js';
 import { VirtualCluster } from '../../../../../fixtures/virtual-cluster.js';
 import { add, remove } from '../../members/support.js';
@@ -96,6 +96,17 @@ async function withReplacedFounder(t: Test): Promise<VirtualCluster> {
   return cluster;
 }
 
+/** Waits for the initial membership of a keyspace's group. A new member opens without one, until its declaration is durable. */
+async function begun(cluster: VirtualCluster, id: string, name: string): Promise<GroupId> {
+  const group = groupId(name, 0);
+  const { declared, members } = cluster.node(id).replica;
+  await cluster.until(
+    `the founders of ${name} at ${id}`,
+    () => members.has(group) && declared?.isWaiting(group) === false,
+  );
+  return group;
+}
+
 void t.test('a new keyspace outlasts two of three founders', async (t) => {
   const cluster = await withReplacedFounder(t);
   await start(cluster, 'n2', ORDERED);
@@ -122,15 +133,17 @@ void t.test('a keyspace that has seen no term gives up its founders once one is 
   await changed(cluster, 'n2', remove('n1'));
   await cluster.stop('n1');
   for (const id of ['n2', 'n4']) cluster.network.heal('n3', id);
-  await cluster.until('the group at n4', () => cluster.node('n4').replica.members.has(groupId('orders', 0)));
-  t.strictSame(cluster.node('n4').replica.raftMember(groupId('orders', 0)).founders.voters, ['n2', 'n3', 'n4']);
+  for (const id of ['n4', 'n2', 'n3']) {
+    const group = await begun(cluster, id, 'orders');
+    t.strictSame(cluster.node(id).replica.raftMember(group).founders.voters, ['n2', 'n3', 'n4'], id);
+  }
   t.equal(await put(cluster, ['n2', 'n4'], 'orders'), 'n2,n3,n4');
 });
 
 void t.test('a new initial membership answers a pending promotion', async (t) => {
   const cluster = await withReplacedFounder(t);
   await start(cluster, 'n2', { feed: { engine: 'semisync', writeQuorum: 1, promotion: 'manual' } });
-  const member = cluster.node('n2').replica.member(groupId('feed', 0)) as SemisyncMember;
+  const member = cluster.node('n2').replica.member(await begun(cluster, 'n2', 'feed')) as SemisyncMember;
   const promotion = member.operators.promote(false);
   member.form(member.founders);
   await t.rejects(promotion, { code: /^starting$/, message: /first members have changed/ });
