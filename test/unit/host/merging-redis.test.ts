@@ -206,10 +206,15 @@ t.test('three replicas', async (t) => {
   });
 });
 
-t.test('a keyspace merges at a replica that has met no peer', async (t) => {
+t.test('a keyspace merges at a replica that has met no peer, and takes writes once a majority runs', async (t) => {
   const settings = { storage: { fsync: false }, keyspaces: { default: MERGING.lww } };
   const cluster = await TestCluster.of(t, { hosts: 'this thread', settings });
   await cluster.start('n1');
   const talk = await talkTo(t, cluster, 'n1');
-  t.matchStrict(await talk('INCR k', 'EXPIRE k 100'), [/^:1/, /^:1/]);
+  t.strictSame(await talk('MULTI', 'INCR k', 'EXPIRE k 100', 'DISCARD'), ['+OK', '+QUEUED', '+QUEUED', '+OK']);
+  // A new data directory writes only after a peer's digest (src/engines/leaderless/DESIGN.md).
+  t.matchStrict(await talk('INCR k'), [/^-LOADING The replica is catching up /]);
+  await cluster.start('n2');
+  await retryUntil('a write', async () => (await talk('SET other v'))[0] === '+OK');
+  t.strictSame(await talk('INCR k', 'EXPIRE k 100'), [':1', ':1'], 'n3 has never run');
 });
