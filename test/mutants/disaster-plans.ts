@@ -24,3 +24,20 @@ export const RECOVERED_PARTITION = world([CHECKPOINT], ['partition'], { copies: 
 export const EMPTIED_PARTITION = world([CHECKPOINT], ['partition']);
 export const PROMOTED = world([CHECKPOINT], ['promotion'], {}, semisyncReading('strong'));
 export const RECREATED = world([CHECKPOINT, ['recreate', { absentMs: 50 }]], [], { isCreated: true });
+
+/** The moved replica stays down for most of the run, so that its peers first see the new address in the aftermath. */
+const READDRESS: Action = ['readdress', { target: 'any', restartMs: 4000, otherDownMs: 0 }];
+
+function promotedOfFour(seed: number, ...later: readonly Action[]): Plan {
+  const keyspace = { isCreated: later.length > 0, disasters: [{ kind: 'promotion', isInSplit: false, seed }] } as const;
+  return world([CHECKPOINT, READDRESS, ...later], [], keyspace, { ...semisyncReading('strong'), replicas: 4 });
+}
+
+const RECREATE: Action = ['recreate', { absentMs: 50 }];
+
+/** The forced replica refuses the new address of its only follower. */
+export const PROMOTED_WITH_MOVED_FOLLOWER = promotedOfFour(1, RECREATE);
+/** The only follower refuses the new address of the forced replica. */
+export const PROMOTED_AT_NEW_ADDRESS = promotedOfFour(2, RECREATE);
+/** The forced replica has missed an election, and takes a lower epoch than its only follower has. */
+export const PROMOTED_BELOW_FOLLOWER = promotedOfFour(6);

@@ -26,6 +26,8 @@ export interface Served {
   isListening: boolean;
   readonly members: Replica['members'];
   readonly addresses: Replica['addresses'];
+  /** The source of the warning `address_not_followed`. */
+  readonly moveGuard: Replica['moveGuard'];
   readonly admission: Replica['admission'];
   readonly repair: Replica['repair'];
   readonly scrubber: Storage['scrubber'];
@@ -107,6 +109,7 @@ export function serve(
     },
     members: replica.members,
     addresses: replica.addresses,
+    moveGuard: replica.moveGuard,
     admission: replica.admission,
     repair: replica.repair,
     scrubber: storage.scrubber,

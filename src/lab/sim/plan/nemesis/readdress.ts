@@ -10,7 +10,7 @@ const POLL_MS = 50;
 /** The time without a leader after which the operator edits the other topologies. */
 const PATIENCE_MS = 1200;
 
-function knowsAddress({ served }: SimProcess, { id, address }: SimProcess): boolean {
+export function knowsAddress({ served }: SimProcess, { id, address }: SimProcess): boolean {
   return served?.addresses.statementOf(id)?.current.peer === formatAddress(address);
 }
 

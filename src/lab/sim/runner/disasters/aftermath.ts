@@ -10,6 +10,7 @@ import type { SystemControl } from '../../../../replica/system-control.js';
 import { isFull } from '../../checks/mixed/cache.js';
 import { putOf } from '../../clients/mixed/client.js';
 import type { Served } from '../../world/served.js';
+import { withLater, withPeerPort } from '../../world/topology.js';
 import { Violation, type SimProcess, type World } from '../../world/types.js';
 import type { MachineImage } from './moments.js';
 
@@ -51,6 +52,8 @@ async function makeRoom(served: Served, name: string): Promise<void> {
 /** A world without random faults in which one disaster takes place, and the requests of its operator and lock holder. */
 export class Aftermath {
   readonly world: World;
+  /** The moved replicas whose new address the operator has put into a peer's topology. */
+  readonly #vouched = new Set<ReplicaId>();
   #turn = 0;
 
   /** Starts a replica on each of `machines`, or else a new cluster. All clocks show `wallMs`. */
@@ -72,6 +75,11 @@ export class Aftermath {
     return [...this.world.processes.values()];
   }
 
+  /** Whether the operator has had to follow the advice of `address_not_followed`. */
+  get hasVouched(): boolean {
+    return this.#vouched.size > 0;
+  }
+
   process(id: ReplicaId): SimProcess {
     return assertDefined(this.world.processes.get(id), 'the replica has a machine');
   }
@@ -91,6 +99,7 @@ export class Aftermath {
       const outcome = await this.#attempt(running[this.#turn % running.length], request);
       if ('value' in outcome) return outcome.value;
       failure = outcome.failure ?? failure;
+      this.#vouch();
       await this.wait(PAUSE_MS);
     }
     const stopped = this.processes.flatMap(({ failure: why, id }) => (why === null ? [] : `; ${id}: ${why.detail}`));
@@ -104,6 +113,30 @@ export class Aftermath {
     const down = this.processes.flatMap(({ id, served }) => (served === null ? id : []));
     const state = `${stopped.join('')}; down: [${down.join(' ')}]; ${JSON.stringify(places)}`;
     throw new Violation('disaster-survived', `${what} fails for ${STEP_MS_MAX} ms: ${failure}${state}`);
+  }
+
+  /** Lets time pass until `isMet`, with the patience and the remedies of `ask`. Throws Violation. */
+  async until(what: string, isMet: () => boolean): Promise<void> {
+    if (isMet()) return;
+    await this.ask(what, async () => {
+      if (!isMet()) throw new KvorumError('starting', 'A replica lags behind');
+    });
+  }
+
+  /**
+   * Follows the advice of `address_not_followed`: one replica that warns gets the new address in its topology, and restarts.
+   * The disks are of one instant, so the moved replica has its latest data directory.
+   */
+  #vouch(): void {
+    for (const process of this.processes) {
+      const id = process.served?.moveGuard?.refused.find(([moved]) => !this.#vouched.has(moved))?.[0];
+      if (id === undefined) continue;
+      this.#vouched.add(id);
+      const { port } = this.process(id).address;
+      process.configure((topology) => withPeerPort(withLater(topology, id), id, port));
+      process.crash('nothing');
+      process.start();
+    }
   }
 
   async #attempt<T>(

@@ -9,11 +9,13 @@ import { revisionFloor } from '../../../../base/revision-floor.js';
 import type { KvReader } from '../../../../kv/types.js';
 import { StoppedDirectory } from '../../../../replica/control/offline/directory.js';
 import { missingPartitions, planRecovery, recoverAlone } from '../../../../replica/control/offline/recover.js';
+import { isLeaderless } from '../../../../replica/groups/any-member.js';
 import { holdersOf } from '../../../../replica/routing/keyspace-admin.js';
 import { raiseForRestore } from '../../../../replica/routing/restored-revision.js';
 import type { Keyspace } from '../../../../replica/router.js';
 import { TAGS } from '../../clients/mixed/client.js';
 import type { MixedStatistics } from '../../clients/mixed/statistics.js';
+import { knowsAddress } from '../../plan/nemesis/readdress.js';
 import { shuffled } from '../../plan/nemesis/stage.js';
 import type { DisasterPlan } from '../../plan/plan.js';
 import { chance, pick } from '../../plan/random.js';
@@ -93,20 +95,33 @@ class Disaster {
     await cluster.ensure(MIXED_KEYSPACE);
     await this.#take(cluster, MIXED_KEYSPACE, tag);
     const holders = await this.#holders(cluster, MIXED_KEYSPACE, tag);
+    await this.#awaitRecord(cluster, holders);
     const [forced, ...others] = shuffled(prng, holders);
     if (forced === undefined || others.length === 0 || forced.served === null || !at(forced.served).can.writeQuorum)
       return;
     if (others.length > 1) await this.#takeWithout(cluster, forced, MIXED_KEYSPACE, tag);
     for (const other of others) other.crash('nothing');
     world.network.healAll();
-    const promote = async (served: Served): Promise<void> => {
+    const promote = async (served: Served): Promise<number> => {
       const semisync = at(served).admin?.semisync;
       if (!semisync) throw new KvorumError('not_member');
-      await semisync.promote(true);
+      return (await semisync.promote(true)).epoch;
     };
-    await cluster.ask('the forced promotion', promote, forced);
+    const epoch = await cluster.ask('the forced promotion', promote, forced);
+    const group = forced.served === null ? undefined : at(forced.served).admin?.status().group;
+    const isBeyond = ({ served }: SimProcess): boolean => {
+      const member = group === undefined ? undefined : served?.members.get(group);
+      return member !== undefined && !isLeaderless(member) && (member.term ?? 0) > epoch;
+    };
     // Writes resume once half of the members follow. More of them could go on without the forced one.
-    for (const other of others.slice(0, Math.max(1, Math.ceil(holders.length / 2) - 1))) other.start();
+    const followers = others.slice(0, Math.max(1, Math.ceil(holders.length / 2) - 1));
+    for (const follower of followers) follower.start();
+    const haveMet = (): boolean => followers.every((each) => knowsAddress(each, forced) && knowsAddress(forced, each));
+    await cluster.until('the exchange of addresses', haveMet);
+    // Only two causes may end the forced epoch: a follower's higher one, and the delay or restart of an address remedy.
+    const isFenced = followers.some(isBeyond);
+    if (isFenced) await cluster.until('the end of the forced epoch', () => isBeyond(forced));
+    if (isFenced || cluster.hasVouched) await cluster.ask('the repeated promotion', promote, forced);
     await this.#take(cluster, MIXED_KEYSPACE, tag, forced);
     this.#count('forcedPromotions');
   }
@@ -189,6 +204,13 @@ class Disaster {
     return cluster.ask(`the holders of ${name}`, async (served) =>
       holdersOf(partitionOf(keyspaceAt(served, name), tag)).map((id) => cluster.process(id)),
     );
+  }
+
+  /** Waits for the holders that have missed the creation of the mixed keyspace. Such a replica has no member in its groups. */
+  async #awaitRecord(cluster: Aftermath, holders: readonly SimProcess[]): Promise<void> {
+    const createdAt = ({ served }: SimProcess): number => served?.createdAt(MIXED_KEYSPACE) ?? 0;
+    const created = Math.max(...cluster.processes.map(createdAt));
+    await cluster.until(`the record of ${MIXED_KEYSPACE}`, () => holders.every((each) => createdAt(each) >= created));
   }
 
   /** Takes a lock, and checks its token against the last one, and against `least`. */
