@@ -175,7 +175,10 @@ function semisyncState(
   const trouble = diverged
     ? 'waits for a full sync: a forced promotion discarded writes that this replica had applied'
     : null;
-  return { trouble: trouble ?? orderedTrouble(member, core, sources), detail: progressOf(member, core) };
+  const found = trouble ?? orderedTrouble(member, core, sources);
+  const awaitsOperator = core.leader === null && member.promotion === 'manual';
+  const remedy = 'promotion is manual, so start the last leader, or run `kvorum leader transfer --to <follower>`';
+  return { trouble: awaitsOperator ? `${found}; ${remedy}` : found, detail: progressOf(member, core) };
 }
 
 /** The reason why a member of a leader-based group cannot serve; null if it can. */

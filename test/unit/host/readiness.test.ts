@@ -114,3 +114,19 @@ t.test('a removed replica whose groups have never begun says that it was removed
   t.strictSame(router.readiness().find(({ name }) => name === GROUP)?.detail, 'removed from the cluster');
   t.equal(await put(cluster, 'n4', 'default', 'k'), 'not_member');
 });
+
+t.test('a follower without a leader advises a promotion only if that is manual', async (t) => {
+  for (const promotion of ['manual', 'auto']) {
+    const keyspaces = { default: { engine: 'semisync', leader: 'n1', writeQuorum: 1, promotion } };
+    const cluster = await VirtualCluster.start(t, { hasDisks: true, topology: { keyspaces } });
+    const check = (): HealthCheck | undefined =>
+      cluster
+        .node('n2')
+        .router.readiness()
+        .find(({ name }) => name === GROUP);
+    await cluster.until('readiness', () => check()?.ok);
+    cluster.isolate('n2');
+    await cluster.until('no leader', () => check()?.detail.startsWith('no leader is known'));
+    t.equal(check()?.detail.endsWith('`kvorum leader transfer --to <follower>`'), promotion === 'manual', promotion);
+  }
+});

@@ -194,6 +194,10 @@ export class SemisyncMember extends OrderedMember<SemisyncEvent, SemisyncEffects
     return this.#memberships.formed.latest.membership;
   }
 
+  get promotion(): 'auto' | 'manual' {
+    return this.#options.semisync.promotion;
+  }
+
   get allowsAsync(): boolean {
     return this.#options.semisync.allowAsync;
   }
