@@ -23,6 +23,7 @@ const RECORD_BYTES = 25;
 
 /** The number of elements from which the size of a large collection is extrapolated. */
 const SAMPLES = 8;
+const PAGE_RECORDS = 256;
 /** The assumed size of an element if another replica holds the partition, or if all sampled fields have expired. */
 const UNKNOWN_ELEMENT_BYTES = 64;
 
@@ -64,26 +65,46 @@ function meanElementBytes(read: Read, name: KeyString, { sample, words }: Sampli
   return elements === 0 ? UNKNOWN_ELEMENT_BYTES : encodedSizeOf(reply) / elements;
 }
 
-/** The bytes that a value takes in the checkpoint: exact for a string or a packed collection, otherwise estimated. */
-export function storedBytes(read: Read, name: KeyString, item: Item): number {
+function recordBytes(tx: Transaction, name: KeyString, type: CollectionType): number {
+  const collection = tx.collection(name, type);
+  let bytes = 0;
+  for (let start = ''; ; start += '\0') {
+    const records = collection?.scan({ start, end: null, limit: PAGE_RECORDS }) ?? [];
+    for (const [subKey, value] of records) {
+      bytes += subKey.length + value.length;
+      start = subKey;
+    }
+    if (records.length < PAGE_RECORDS) return bytes;
+  }
+}
+
+/**
+ * The bytes that a value takes in the checkpoint. An unpacked collection is estimated, unless `samples` covers all its
+ * elements and one read can reach them.
+ */
+export function storedBytes(read: Read, name: KeyString, item: Item, samples = SAMPLES): number {
   const { end, start, type } = item;
   if (type === undefined || collectionId(item) === PACKED) return end - start;
+  const counted = samples >= collectionLength(item) ? read((tx) => recordBytes(tx, name, type)) : null;
+  if (typeof counted === 'number') return end - start + counted;
   const sampling = SAMPLING[type];
   return end - start + Math.round(collectionLength(item) * sampling.copies * meanElementBytes(read, name, sampling));
 }
 
 /** The reply of MEMORY USAGE for an existing key. */
-export function memoryUsage(read: Read, name: KeyString, item: Item): number {
-  return RECORD_BYTES + name.length + storedBytes(read, name, item);
+export function memoryUsage(read: Read, name: KeyString, item: Item, samples?: number): number {
+  return RECORD_BYTES + name.length + storedBytes(read, name, item, samples);
 }
 
-/** Checks the arguments of MEMORY: USAGE key [SAMPLES count]. SAMPLES has no effect. */
-export function usageError(args: Arguments): ErrorReply | null {
+/** Parses the arguments of MEMORY: USAGE key [SAMPLES count]. As in Redis, a count of 0 means all elements. */
+export function samplesOf(args: Arguments): number | ErrorReply {
+  let samples = SAMPLES;
   for (let at = 2; at < args.length; at += 2) {
     if (wordOf(args[at]) !== 'samples' || at + 1 === args.length) return SYNTAX_ERROR;
     const count = integerOf(args[at + 1]);
     if (count === null) return NOT_AN_INTEGER;
     if (count < 0n) return SYNTAX_ERROR;
+    samples = count === 0n ? Infinity : Number(count);
   }
-  return null;
+  return samples;
 }

@@ -12,7 +12,7 @@ import type { Budget } from './budget.js';
 import { calledCommand } from './container.js';
 import { derivesKeys } from './facts.js';
 import { LIBRARY_ROLES } from './libraries.js';
-import { memoryUsage, usageError } from './memory-usage.js';
+import { memoryUsage, samplesOf } from './memory-usage.js';
 import { isError, NOT_AN_INTEGER, NOT_IN_SCRIPTS, wrongArity, type ErrorReply } from './replies.js';
 import { sizeOfReply } from './reply-limit.js';
 import { callerMay, deniedName } from './script-caller.js';
@@ -245,11 +245,11 @@ export class ScriptCommands implements ScriptServer {
     const host = this.#host;
     if (host.isElsewhere(callNamed('type'), args.slice(1, 2))) return NOT_LOCAL;
     this.budget.charge(SERVER_COMMAND_WORK * args.length);
-    const error = usageError(args);
-    if (error !== null) return error;
+    const samples = samplesOf(args);
+    if (typeof samples !== 'number') return samples;
     const name = stringOf(args[1]);
     const item = this.#tx.get(name);
-    return item === null ? null : memoryUsage((run) => run(this.#tx), name, item);
+    return item === null ? null : memoryUsage((run) => run(this.#tx), name, item, samples);
   }
 
   /** INFO at a replica that does not serve the Redis protocol. */

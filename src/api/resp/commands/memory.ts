@@ -1,4 +1,4 @@
-import { memoryUsage, readFrom, usageError } from '../../../commands/memory-usage.js';
+import { memoryUsage, readFrom, samplesOf } from '../../../commands/memory-usage.js';
 import { integer, key, optional } from '../../../commands/syntax.js';
 import { statusOf } from '../../../replica/routing/keyspace-admin.js';
 import type { Client } from '../client.js';
@@ -9,12 +9,14 @@ import type { Request } from '../request.js';
 import { readCommand, type LocalCommand } from './command.js';
 import { container, type Subcommand } from './subcommands.js';
 
-function parseUsage(request: Request): string | Refusal {
-  const error = usageError(request.shortLivedArguments());
-  return error === null ? request.byteString(2) : Refusal.ofReply(error);
+type Usage = readonly [key: string, samples: number];
+
+function parseUsage(request: Request): Usage | Refusal {
+  const samples = samplesOf(request.shortLivedArguments());
+  return typeof samples === 'number' ? [request.byteString(2), samples] : Refusal.ofReply(samples);
 }
 
-const USAGE = readCommand<string, number | null>({
+const USAGE = readCommand<Usage, number | null>({
   name: 'memory',
   kind: 'read',
   arity: -3,
@@ -25,10 +27,10 @@ const USAGE = readCommand<string, number | null>({
   since: '4.0.0',
   summary: 'Estimate the memory usage of a key',
   prepare: parseUsage,
-  keysIn: (key) => [key],
-  look: (reader, key) => {
+  keysIn: ([key]) => [key],
+  look: (reader, [key, samples]) => {
     const item = reader.get(key, true);
-    return item === undefined ? null : memoryUsage(readFrom(reader), key, item);
+    return item === undefined ? null : memoryUsage(readFrom(reader), key, item, samples);
   },
   answer: (out, bytes) => {
     if (bytes === null) out.nil();

@@ -110,6 +110,23 @@ t.test('MEMORY USAGE grows with the elements of a large collection', async (t) =
   }
 });
 
+t.test('MEMORY USAGE with SAMPLES 0 counts elements of very unequal sizes', async (t) => {
+  const { client } = await openRespSession(t);
+  const members = Array.from({ length: 1000 }, (_, at) => (at === 700 ? 'x'.repeat(900_000) : `m${at}`));
+  await client.ask('RPUSH', 'list', ...members);
+  await client.ask('SADD', 'set', ...members);
+  await client.ask('HSET', 'hash', ...members.flatMap((member, at) => [`f${at}`, member]));
+  await client.ask('ZADD', 'zset', ...members.flatMap((member) => ['1', member]));
+  for (const member of members) await client.ask('XADD', 'stream', '*', 'f', member);
+  for (const key of ['list', 'set', 'hash', 'zset', 'stream']) {
+    const reply = await client.ask('MEMORY', 'USAGE', key, 'SAMPLES', '0');
+    const bytes = Number(reply.slice(1));
+    t.ok(bytes > 900_000 && bytes < 3_000_000, `${key}: ${bytes} bytes`);
+    t.equal(await client.ask('MEMORY', 'USAGE', key, 'SAMPLES', '1000'), reply);
+    t.equal(await client.ask('EVAL', 'return redis.call("MEMORY", "USAGE", KEYS[1], "SAMPLES", 0)', '1', key), reply);
+  }
+});
+
 t.test('COPY of a hash has the last writes, also after repeated copies', async (t) => {
   const { client } = await openRespSession(t);
   const fields = Array.from({ length: 200 }, (_, at) => [`field-${at}`, 'v'.repeat(50)]).flat();
