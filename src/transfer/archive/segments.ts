@@ -140,18 +140,42 @@ function straysAmong(unreadable: readonly Origin[], intact: readonly Origin[]): 
     });
 }
 
-/**
- * Reads the newest contents: from the last segment back to a full one. If one of those is damaged, the contents are
- * those before it. Rejects with `archive_damaged` if there are intact segments, and none of them can be used.
- */
-export async function openArchive(target: ArchiveTarget): Promise<OpenedArchive> {
+/** The segments of a target, the newest first. */
+async function listSegments(target: ArchiveTarget): Promise<readonly Origin[]> {
   const listed: Origin[] = [];
   for await (const { name } of target.list(SEGMENTS)) {
     const origin = originOf(name);
     if (origin !== null) listed.push(origin);
   }
-  listed.sort((one, other) => other.sequence - one.sequence || (one.writer < other.writer ? -1 : 1));
-  const unreadable = new Map<Origin, KvorumError>();
+  return listed.sort((one, other) => other.sequence - one.sequence || (one.writer < other.writer ? -1 : 1));
+}
+
+/**
+ * Reads the newest contents: from the last segment back to a full one. If one of those is damaged, the contents are
+ * those before it. Rejects with `archive_damaged` if there are intact segments, and none of them can be used.
+ */
+export async function openArchive(target: ArchiveTarget): Promise<OpenedArchive> {
+  for (let listed = await listSegments(target); ;) {
+    const unreadable = new Map<Origin, KvorumError>();
+    const outcome = await openListed(target, listed, unreadable);
+    if (unreadable.size > 0) {
+      // The archiver may have written a full segment since the listing, and then deleted the earlier segments.
+      const before = new Set(listed.map(segmentName));
+      listed = await listSegments(target);
+      const after = new Set(listed.map(segmentName));
+      if ([...unreadable.keys()].map(segmentName).some((name) => before.has(name) && !after.has(name))) continue;
+    }
+    if (isKvorumError(outcome)) throw outcome;
+    return outcome;
+  }
+}
+
+/** Adds the segments that cannot be read to `unreadable`. Returns the error if no intact segment can be used. */
+async function openListed(
+  target: ArchiveTarget,
+  listed: readonly Origin[],
+  unreadable: Map<Origin, KvorumError>,
+): Promise<OpenedArchive | KvorumError> {
   const tried = new Set<string>();
   const intact: Origin[] = [];
   const opened = (contents: Contents | null, fullSequence = 0): OpenedArchive => {
@@ -177,8 +201,7 @@ export async function openArchive(target: ArchiveTarget): Promise<OpenedArchive>
     }
   }
   const cause = [...unreadable.values()].at(-1);
-  if (intact.length > 0 && cause !== undefined) throw cause;
-  return opened(null);
+  return intact.length > 0 && cause !== undefined ? cause : opened(null);
 }
 
 /** Applies the heads, which begin with the `full` one. */

@@ -214,4 +214,11 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     by: ['restore-moved-once'],
     edits: [edit('transfer/archive/moves', 'departures < arrivals.length', 'false')],
   },
+  {
+    name: 'retention-taken-for-damage',
+    title: 'a reader reports the segments that retention has deleted since its listing as missing',
+    rule: 'none',
+    test: 'test/unit/transfer/archive/verify.test.ts',
+    edits: [edit('transfer/archive/segments', 'before.has(name) && !after.has(name)', 'false')],
+  },
 ];

@@ -137,3 +137,17 @@ t.test('show lists no time whose objects are cold', async (t) => {
   t.strictSame(restorable, []);
   t.matchStrict(damage[0], /cannot be read: cold$/);
 });
+
+t.test('an archive opens although its listed segments are deleted behind a new full one', async (t) => {
+  const { folder, write } = await aged(t);
+  const target = new DirectoryTarget(folder);
+  const deleted = Array.from({ length: 24 }, (_, at) => nameOf(at + 1));
+  const get = target.get.bind(target);
+  target.get = async (name) => {
+    if (deleted.length > 0) write(25, 25);
+    await target.delete(deleted.splice(0));
+    return get(name);
+  };
+  const { contents, damage, fullSequence } = await openArchive(target);
+  t.strictSame([contents !== null, damage, fullSequence], [true, [], 25]);
+});
