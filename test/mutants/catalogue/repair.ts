@@ -253,4 +253,20 @@ export const REPAIR_MUTANTS: readonly Mutant[] = [
     test: 'test/unit/replica/control/repair/replacer.test.ts',
     edits: [{ file: `${REPAIR}/replacer.js`, find: 'this.#options.isEmpty()', replace: 'true' }],
   },
+  {
+    name: 'recovered-joiner-without-members',
+    title: 'kvorum recover leaves a semisync group that the survivor was joining without members',
+    rule: 'none',
+    test: 'test/unit/replica/control/offline/placed-survivor.test.ts',
+    edits: [{ file: 'src/replica/control/offline/recover.js', find: '> 1 || isUnknown', replace: '> 1' }],
+  },
+  {
+    name: 'rebuilt-without-founders',
+    title: 'a checkpoint without the initial membership ends a rebuild',
+    rule: 'none',
+    test: 'test/unit/replica/control/repair/lost-manifest.test.ts',
+    edits: [
+      { file: 'src/replica/control/repair/rebuilds.js', find: '!member.checkpointLacksMembership', replace: 'true' },
+    ],
+  },
 ];

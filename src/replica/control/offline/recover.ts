@@ -381,12 +381,14 @@ function planSemisync(stopped: StoppedDirectory, group: StoppedGroup, founders: 
   const known = [formed, founders].find((each) => (each?.voters.length ?? 0) > 0);
   const first = known?.voters ?? identity.formation?.prepared.map(({ id }) => id);
   const before = membersIn(recovered.entries, group.mark) ?? firstMembers(sortedMembers(first ?? []));
-  const members = withSlot(before, self);
+  const isUnknown = before.slots.length === 0;
+  const members = withSlot(isUnknown ? null : before, self);
   const slot = slotOf(members, self);
   const next = nextBallot(term(Math.max(hardState?.term ?? 0, last.term)), slot);
   const opening = forcedOpening({ index: indexAfter(last.index), term: next });
-  const hasOthers = members.slots.length > 1;
-  const alone = hasOthers ? [othersLeft({ index: indexAfter(opening.index), term: next }, members, slot)] : [];
+  // Without this entry, a replica whose addition has not reached its log would have no members at all.
+  const hasChanged = members.slots.length > 1 || isUnknown;
+  const alone = hasChanged ? [othersLeft({ index: indexAfter(opening.index), term: next }, members, slot)] : [];
   const own: readonly Entry[] = [opening, ...alone];
   const voters = idsOf(before);
   return {

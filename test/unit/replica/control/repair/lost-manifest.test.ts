@@ -33,7 +33,7 @@ for (const keyspace of ['~system', 'default', 'feed', 'created']) {
     await cluster.ready();
 
     const { replica: restarted } = await cluster.restart('n3');
-    await cluster.ready();
+    if (!(await t.resolves(cluster.ready()))) return;
     const statuses = [...restarted.raftMembers, ...restarted.semisyncMembers].map((each) => each.membershipStatus);
     t.strictSame(new Set([restarted.cluster.ownStatus, ...statuses]), new Set(['voter']));
     t.equal(cluster.node('n3').member.reader.has('k'), true);
