@@ -8,7 +8,7 @@ import type { KeyString } from '../../../kv/types.js';
 import type { Keyspace } from '../../../replica/router.js';
 import { holdersOf } from '../../../replica/routing/keyspace-admin.js';
 import type { Filter } from '../../../replica/streams/watch/filter.js';
-import type { OpenedWatch } from '../../../replica/streams/watch/keyspace-watch.js';
+import { watchedPartitions, type OpenedWatch } from '../../../replica/streams/watch/keyspace-watch.js';
 import { openAnyWatch } from '../../../replica/streams/watch/unwritten-watch.js';
 import type { Exchange } from '../exchange.js';
 import { flag, inQuery, integer, queryText } from '../schema/fields.js';
@@ -98,9 +98,7 @@ function sendToHolder(exchange: Exchange, keyspace: Keyspace, groups: readonly K
   const holds = (id: ReplicaId): boolean => groups.every((group) => holdersOf(group).includes(id));
   const holders = exchange.router.replicas.filter(({ http, id }) => http !== null && holds(id));
   const bases = holders.map(({ http }) => baseUrl(http));
-  const all = keyspace.partitions?.groups ?? groups;
-  const first = all.findIndex((group) => group === groups[0]);
-  const extra = { partitions: all.length, watched: groups.map((_, at) => first + at) };
+  const extra = watchedPartitions(keyspace, groups);
   if (groups.length === 1 && !exchange.router.replicas.some(({ id }) => holds(id))) {
     throw new KvorumError('not_member', 'This replica does not know yet which replicas hold the partition');
   }

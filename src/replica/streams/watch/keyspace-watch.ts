@@ -53,6 +53,16 @@ export interface WatchSink {
   onEnd(error: KvorumError): void;
 }
 
+/** The partitions of a watch that is not local, by which its client can divide it. */
+export function watchedPartitions(
+  keyspace: Keyspace,
+  groups: readonly Keyspace[],
+): { partitions: number; watched: number[] } {
+  const all = keyspace.partitions?.groups ?? groups;
+  const first = all.findIndex((group) => group === groups[0]);
+  return { partitions: all.length, watched: groups.map((_, at) => first + at) };
+}
+
 /** Opens a watch once this replica has applied all previously acknowledged writes in every watched partition. */
 export function openWatch(options: WatchOptions, opening: WatchOpening): void {
   const { lineage } = options.keyspace;

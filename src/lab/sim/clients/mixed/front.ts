@@ -16,7 +16,12 @@ import { checkLeaseHistories } from '../../../../replica/routing/position/lease-
 import { lineageOf } from '../../../../replica/routing/position/position.js';
 import { runReadCall } from '../../../../replica/routing/read-call.js';
 import { SessionScope } from '../../../../replica/routing/session/scope.js';
-import { openWatch, type KeyspaceWatch, type WatchSink } from '../../../../replica/streams/watch/keyspace-watch.js';
+import {
+  openWatch,
+  watchedPartitions,
+  type KeyspaceWatch,
+  type WatchSink,
+} from '../../../../replica/streams/watch/keyspace-watch.js';
 import type { HistoryId, Shown } from '../../checks/mixed/ledger.js';
 import type { WatchedChange } from '../../checks/mixed/watch.js';
 import { MIXED_KEYSPACE } from '../../world/options.js';
@@ -117,7 +122,7 @@ export class ApiFrontend {
     };
     if (keyspace === undefined) fail(new KvorumError('unknown_keyspace'));
     else {
-      const onElsewhere = (groups: readonly Keyspace[]): void => fail(elsewhere(replicas, groups));
+      const onElsewhere = (groups: readonly Keyspace[]): void => fail(elsewhere(replicas, keyspace, groups));
       const options = { keyspace, filter, partition, partitions, state, after: lastId ?? undefined, scheduler };
       openWatch(options, { onOpened, onElsewhere, onError: fail });
     }
@@ -142,9 +147,10 @@ function sinkOf(send: (message: WatchMessage) => void): WatchSink {
 }
 
 /** The error for a watch that is not local. The real route redirects to a replica that holds all groups, if any. */
-function elsewhere(replicas: readonly ReplicaId[], groups: readonly Keyspace[]): KvorumError {
+function elsewhere(replicas: readonly ReplicaId[], keyspace: Keyspace, groups: readonly Keyspace[]): KvorumError {
   const holds = (id: ReplicaId): boolean => groups.every((group) => holdersOf(group).includes(id));
-  return new KvorumError(groups.length === 1 || replicas.some(holds) ? 'not_member' : 'crosses_partitions');
+  if (groups.length === 1 || replicas.some(holds)) return new KvorumError('not_member');
+  return new KvorumError('crosses_partitions', undefined, { extra: watchedPartitions(keyspace, groups) });
 }
 
 interface Call {
