@@ -24,6 +24,7 @@ export interface Served {
   readonly takesClients: boolean;
   /** False once a shutdown has closed the client ports. */
   isListening: boolean;
+  readonly pubSubStats: Assembly['transport']['stats'];
   readonly members: Replica['members'];
   readonly addresses: Replica['addresses'];
   /** The source of the warning `address_not_followed`. */
@@ -76,7 +77,7 @@ export class Relaying {
 /** Adds the Redis port to an assembled replica. */
 export function serve(
   { machine, runId, self, topology }: ProcessRunOptions,
-  { pubsub, replica, router }: Assembly,
+  { pubsub, replica, router, transport }: Assembly,
   storage: Storage,
   relaying: Relaying,
 ): Served {
@@ -107,6 +108,7 @@ export function serve(
       if (!topology.repair.auto) return true;
       return replica.admission.open && !replica.repair.isRebuilding(SYSTEM_GROUP);
     },
+    pubSubStats: transport.stats,
     members: replica.members,
     addresses: replica.addresses,
     moveGuard: replica.moveGuard,

@@ -1,3 +1,4 @@
+import { KvorumError } from '../../../../base/errors/error.js';
 import { chance, pick } from '../../plan/random.js';
 import { Violation, type SimProcess } from '../../world/types.js';
 import type { ClientParts, MixedClient } from './client.js';
@@ -32,10 +33,14 @@ export function pubSubClient(parts: ClientParts): MixedClient {
       };
       await subscriber.call([name === channel ? 'subscribe' : 'psubscribe', name]);
       const messages = Array.from({ length: prng.between(1, 6) }, (_, number) => ['publish', channel, `${number}`]);
+      const dropped = from.served?.pubSubStats.dropped;
       await publisher.call(...messages);
       const isComplete = (): boolean => received.length === messages.length;
       for (let waitedMs = 0; waitedMs < DELIVERY_MS && !isComplete(); waitedMs += POLL_MS) await cluster.sleep(POLL_MS);
       await subscriber.call(['ping']);
+      // A send queue keeps its small limit after healing, and a full one drops messages. The exchange is then repeated.
+      if (isHealed && from !== to && !isComplete() && from.served?.pubSubStats.dropped !== dropped)
+        throw new KvorumError('busy');
       if ((isHealed || from === to) && !isComplete())
         throw broken('pubsub-delivery', `only [${received.join(' ')}] of ${messages.length} messages arrive`);
     } finally {
