@@ -1,3 +1,4 @@
+import { stepRewind } from '../../../../api/revert-steps.js';
 import { assertDefined } from '../../../../base/assert.js';
 import type { ReplicaId } from '../../../../base/brand.js';
 import { parseDatabaseName } from '../../../../base/databases.js';
@@ -179,6 +180,9 @@ export class Aftermath {
       written((waiter) => keyspaceAt(served, name).submit({ operations: [put], level: LEASES_LEVEL }, waiter, 0)).catch(
         async (error: unknown) => {
           if (isKvorumError(error) && error.code === 'keyspace_full') await makeRoom(served, name);
+          // The disaster has ended the rewind's command, and the aftermath has no archive: `kvorum keyspace reopen`.
+          if (isKvorumError(error) && error.code === 'rewinding' && systemAt(served).rewind?.endedMs === null)
+            await stepRewind(served.router, { step: 'open', id: 0 });
           throw error;
         },
       );
