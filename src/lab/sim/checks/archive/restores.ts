@@ -1,3 +1,4 @@
+import { isKvorumError } from '../../../../base/errors/error.js';
 import { objectsOf } from '../../../../transfer/archive/blobs.js';
 import { recordsOf, type Contents, type Span } from '../../../../transfer/archive/contents.js';
 import { loggedSpans, planAt, restorableSpans } from '../../../../transfer/archive/coverage.js';
@@ -218,7 +219,14 @@ export class RestoreChecks {
       histories.checkState(cursor.group, digest, atMs, passedMs, this.#completeMsOf(id, atMs));
     }
     const saved = asBackup ? choices : [];
-    for await (const _frames of backupAt(saved, atMs, { ...options, isForRestore: true, withUsers: true }));
+    try {
+      for await (const _frames of backupAt(saved, atMs, { ...options, isForRestore: true, withUsers: true }));
+    } catch (error) {
+      // Skewed clocks hide whether a move precedes a recent snapshot, and the time is then refused (FORMAT.md, "Moves").
+      const isRecent = chains.some(({ fromMs, snapshotIndex }) => snapshotIndex > 0 && fromMs + 2 * SKEW_MS_MAX > atMs);
+      if (!isRecent || !isKvorumError(error) || !error.message.includes('its place is unknown')) throw error;
+      return;
+    }
     statistics.moments++;
     statistics.momentsAmidFaults += Number(atMs <= healedMs);
   }
