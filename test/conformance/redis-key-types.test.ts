@@ -62,6 +62,12 @@ t.test('commands treat keys of every type as redis-server does', (t) =>
   compareWithRedis(t, { 'strings and keys': MIXED, encodings: ENCODINGS }),
 );
 
+/** RENAME and COPY write a merging collection anew, so the result has the encoding of its present elements. */
+const MERGING_ENCODINGS: Family = {
+  ...ENCODINGS,
+  accepts: ([name = '']) => !/^(SET|RENAME|RENAMENX|COPY)$/.test(name),
+};
+
 t.test('so they do in a merging keyspace', (t) =>
-  compareMerging(t, { 'strings and keys': MIXED, encodings: ENCODINGS }),
+  compareMerging(t, { 'strings and keys': MIXED, encodings: MERGING_ENCODINGS }),
 );
