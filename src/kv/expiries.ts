@@ -76,6 +76,11 @@ export class Expiries {
     return this.#firstChangedMs === Number.POSITIVE_INFINITY && this.#firstStored() === null;
   }
 
+  /** False only if no key expires. Unlike `isEmpty`, it reads no checkpoint, and so cannot meet a damaged block. */
+  get mayHaveKeys(): boolean {
+    return this.#firstChangedMs !== Number.POSITIVE_INFINITY || this.#page.length > 0 || this.#horizon !== null;
+  }
+
   /** The earliest expiry in the memtables; Infinity if there is none. */
   get #firstChangedMs(): number {
     const { active, frozen } = this.#layers;

@@ -323,7 +323,7 @@ export class KvState implements KvReader {
   get flushBytes(): number {
     const { active, flushBytes, frozen } = this.#layers;
     const keyBytes = active.keys.keyBytes + (frozen?.keys.keyBytes ?? 0);
-    const marks = Number(!this.#expiries.isEmpty) + Number(!this.#fieldExpiries.isEmpty);
+    const marks = Number(this.#expiries.mayHaveKeys) + Number(this.#fieldExpiries.mayHaveKeys);
     return flushBytes + marks * keyBytes + this.elements.flushBytes;
   }
 

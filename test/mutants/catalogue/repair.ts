@@ -269,4 +269,11 @@ export const REPAIR_MUTANTS: readonly Mutant[] = [
       { file: 'src/replica/control/repair/rebuilds.js', find: '!member.checkpointLacksMembership', replace: 'true' },
     ],
   },
+  {
+    name: 'flush-estimate-reads-checkpoint',
+    title: 'the estimate of a flush reads the expiry index, so that a damaged block ends the replica',
+    rule: 'none',
+    test: 'test/unit/kv/expiry-index.test.ts',
+    edits: [{ file: 'src/kv/state.js', find: 'this.#expiries.mayHaveKeys', replace: '!this.#expiries.isEmpty' }],
+  },
 ];

@@ -35,6 +35,16 @@ t.test('an expiry that is renewed between two checkpoints leaves one mark', asyn
   );
 });
 
+t.test('the estimate of a flush reads no checkpoint, whose damage would end the replica after a flush', async (t) => {
+  const base = new MapBase();
+  const machine = KvStateMachine.open(base, null);
+  machine.applyBatch(batchAt(1, [expiring('a', 1000)]), null);
+  base.write(machine.freeze().changes());
+  machine.thaw();
+  const ranges = t.capture(base, 'range', () => []);
+  t.strictSame([machine.flushBytes, ranges().length], [0, 0]);
+});
+
 /** A state machine beside a map of each stored key's expiry, which is 0 for none. */
 class Twins {
   readonly #base = new MapBase();

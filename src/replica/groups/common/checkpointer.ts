@@ -93,7 +93,7 @@ export interface Freezable {
   readonly heapBytes: number;
   /** Bytes of large values in the memtable. Absent for a state machine whose values are all in the log. */
   readonly valueBytes?: number;
-  /** An upper estimate of the bytes that flushing the memtables writes. */
+  /** An upper estimate of the bytes that flushing the memtables writes. It must not read the checkpoint, which may be damaged. */
   readonly flushBytes: number;
   /** True if the memtable holds tombstones. */
   readonly hasDeletes: boolean;
@@ -319,7 +319,7 @@ export class Checkpointer implements Flushable {
     this.#valueBytes = valueBytes;
   }
 
-  /** Measures the memtables, and updates the replica's totals of memory and disk space. May read the checkpoint. */
+  /** Measures the memtables, and updates the replica's totals of memory and disk space. */
   #report(): void {
     this.#takeSize();
     this.#isReported = true;
