@@ -166,6 +166,16 @@ t.test('an eviction of level 4 spares a victim that was written, or created agai
   }
 });
 
+t.test('a victim stays if it is created again with the same version before its eviction', async (t) => {
+  const leader = new Leader('allkeys-lru', 0.5);
+  leader.append([putOf('k')]);
+  leader.append([{ op: 'delete', key: 'k' }, putOf('k')]);
+  leader.applyNext();
+  leader.bound = null;
+  for (let entry = 0; entry < 2; entry++) leader.applyNext();
+  t.strictSame([leader.lastIndex, leader.read(['k'])], [3, 1]);
+});
+
 t.test('a round permits one eviction, of keys that were written before it', async (t) => {
   const leader = new Leader('volatile-ttl', 10);
   const rounds: ((isConfirmed: boolean) => void)[] = [];
