@@ -78,7 +78,8 @@ t.test('an unwritten database is invalidated by its first write, and at a cut-of
 });
 
 t.test('a semisync leader that applies late shows no value whose change the follower has reported', async (t) => {
-  const stage = await Stage.start(t, { engine: 'semisync', partitions: 2 });
+  // A strong read would wait for the leader's commit index even without a floor.
+  const stage = await Stage.start(t, { engine: 'semisync', partitions: 2, reads: 'leader' });
   const [leader, follower] = stage.nodes;
   const client = await stage.track(follower);
   const members = [...leader.replica.members.values()].filter((member) => member.engine === 'semisync');
