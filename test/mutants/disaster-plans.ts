@@ -23,7 +23,11 @@ export const RESTORED = world([CHECKPOINT], ['majority', 'restore'], { isCreated
 export const RECOVERED_PARTITION = world([CHECKPOINT], ['partition'], { copies: 3 }, { replicas: 5 });
 export const EMPTIED_PARTITION = world([CHECKPOINT], ['partition']);
 export const PROMOTED = world([CHECKPOINT], ['promotion'], {}, semisyncReading('strong'));
-export const RECREATED = world([CHECKPOINT, ['recreate', { absentMs: 50 }]], [], { isCreated: true });
+/** Only a lock client: other writes would lift the new keyspace's revisions above the former tokens even without a floor. */
+export const RECREATED = world([CHECKPOINT, ['recreate', { absentMs: 50 }]], [], {
+  isCreated: true,
+  clients: [{ kind: 'lock', seed: 1, fromMs: 0, thinkMeanMs: 20 }],
+});
 
 /** The moved replica stays down for most of the run, so that its peers first see the new address in the aftermath. */
 const READDRESS: Action = ['readdress', { target: 'any', restartMs: 4000, otherDownMs: 0 }];
