@@ -50,9 +50,9 @@ export const LEASE_MUTANTS: readonly Mutant[] = [
   },
   {
     name: 'lease-forgets-its-history',
-    title: "a former holder renews or deletes a new holder's key in a recreated keyspace",
+    title: "a former holder renews or deletes a new holder's key in a new cluster",
     rule: 'none',
-    test: 'test/unit/client/leases.test.ts',
+    test: 'test/unit/client/lease-history.test.ts',
     edits: [{ file: 'src/client/lease.js', find: 'this.#history = history;', replace: '' }],
   },
   {

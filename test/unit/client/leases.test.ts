@@ -220,7 +220,9 @@ t.test('a recreated keyspace ends the leases of its predecessor', { timeout: 120
     await once(relay, 'listening');
     const keyspace = 'missed';
     await admin.createKeyspace(keyspace);
-    using former = connect({ node: `http://127.0.0.1:${(relay.address() as AddressInfo).port}`, keyspace });
+    const node = `http://127.0.0.1:${(relay.address() as AddressInfo).port}`;
+    // A session token would be refused too, and hide a renewal without a history.
+    using former = connect({ node, keyspace, session: false });
     using present = connect({ nodes: [url], keyspace });
     const old = await former.lock('job', { ttlMs: LONG_MS });
     isCut = true;
