@@ -122,12 +122,6 @@ export const INVALIDATION_MUTANTS: readonly Mutant[] = [
   },
   {
     ...unit('placed'),
-    name: 'older-holder-counts-as-polled',
-    title: 'a read from a 0.5 holder stays cached',
-    edits: [edit('replica/routing/forwarding/remote-partition', 'return done(null);', 'return;')],
-  },
-  {
-    ...unit('placed'),
     name: 'outdated-holder-is-no-gap',
     title: 'a holder without a read barrier reports no gap',
     edits: [edit(KEY_LOGS, '!this.#freshness.tick()', 'false')],

@@ -121,7 +121,7 @@ export class Forwarder {
   }
 
   canPoll(holder: ReplicaId): boolean {
-    return holder === this.self || this.#isUp(holder);
+    return this.#isUp(holder);
   }
 
   #noteServed(group: GroupId, holder: ReplicaId, ending: AttemptOutcome): void {

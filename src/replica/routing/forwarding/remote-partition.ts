@@ -319,7 +319,6 @@ export class RemotePartition implements Keyspace {
 
   /** Asks a holder for the keys that have changed there since `position`. `done` gets null after any failure. */
   pollKeys(holder: ReplicaId, position: KeyPosition, done: (changed: ChangedKeys | null) => void): void {
-    if (!this.#forwarder.canPoll(holder)) return done(null);
     const onEnd = (ending: AttemptOutcome): void => {
       this.#forwarder.heldReads--;
       done(typeof ending !== 'string' && ending.kind === 'keys' ? ending.changed : null);

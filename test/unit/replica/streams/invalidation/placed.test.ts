@@ -1,6 +1,7 @@
 /** Invalidation at a replica without a copy, and across changes of the route. */
 import t from 'tap';
 import { STALE_MS } from '../../../../../src/lab/sim/checks/mixed/tracking.js';
+import type { GroupRoute } from '../../../../../src/replica/routing/route/group-route.js';
 import { CALM_MS, groupAt, Stage, type Client } from './stage.js';
 
 const PLACED = { replicationFactor: 2 };
@@ -19,6 +20,18 @@ t.test('a replica without a copy empties caches when its holder is silent or cut
   const other = await stage.cache(outsider);
   stage.link('cut', leader, [follower]);
   t.ok(await other.isInvalidatedWithin(STALE_MS.remote), 'an outdated holder reports a gap');
+});
+
+t.test('the poll of a disconnected holder fails before its timeout', async (t) => {
+  const stage = await Stage.start(t, PLACED);
+  const [leader, , outsider] = stage.nodes;
+  const { remote } = groupAt(outsider) as GroupRoute;
+  stage.link('cut', outsider);
+  await stage.redis.cluster.until('the loss of the links', () => remote.pollableHolders.length === 0);
+  const answers: unknown[] = [];
+  remote.pollKeys(leader.router.self, { log: '', next: 0 }, (changed) => void answers.push(changed));
+  await stage.redis.sleep(10);
+  t.strictSame(answers, [null]);
 });
 
 t.test('each of two holders that lag differently reports the changes after its own reads', async (t) => {
