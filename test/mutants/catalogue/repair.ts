@@ -261,6 +261,19 @@ export const REPAIR_MUTANTS: readonly Mutant[] = [
     edits: [{ file: 'src/replica/control/offline/recover.js', find: '> 1 || isUnknown', replace: '> 1' }],
   },
   {
+    name: 'unborn-children-block-recovery',
+    title: 'kvorum recover refuses a rebuilt survivor because of the children of a running or cancelled split',
+    rule: 'none',
+    test: 'test/unit/replica/control/offline/rebuilt-survivor.test.ts',
+    edits: [
+      {
+        file: 'src/replica/control/offline/recover.js',
+        find: 'preparedGroups(record).includes(group)',
+        replace: 'false',
+      },
+    ],
+  },
+  {
     name: 'rebuilt-without-founders',
     title: 'a checkpoint without the initial membership ends a rebuild',
     rule: 'none',

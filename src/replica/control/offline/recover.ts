@@ -44,6 +44,7 @@ import {
   drainedList,
   groupsOfRecord,
   isGroupOf,
+  preparedGroups,
   readRecords,
   recordOf,
   replacement,
@@ -149,9 +150,13 @@ export function planRecovery(stopped: StoppedDirectory): readonly GroupPlan[] {
   return [...plans, ...begun].sort((one, other) => (one.group < other.group ? -1 : 1));
 }
 
-/** False for a group that no topology declares any more. Its rebuild stays recorded, and must not prevent a recovery. */
+/**
+ * False for a group that no topology declares any more, and for a child of a running or cancelled split, whose parent has
+ * all keys. The rebuild of such a group stays recorded at a ready replica, and must not prevent a recovery.
+ */
 function isInUse(self: ReplicaId, group: GroupId, metadata: KvReader | null): boolean {
-  if (metadata === null || group === SYSTEM_GROUP || isOfRecord(group)) return true;
+  if (metadata === null || group === SYSTEM_GROUP) return true;
+  if (isOfRecord(group)) return !readRecords(metadata).some((record) => preparedGroups(record).includes(group));
   const { keyspace, partition } = parseGroupId(group);
   const declarations = readDeclarations(metadata);
   // The record of a cancelled split keeps the groups of a retired keyspace open.
