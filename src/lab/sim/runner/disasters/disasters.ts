@@ -23,7 +23,7 @@ import { MIXED_KEYSPACE } from '../../world/options.js';
 import type { Served } from '../../world/served.js';
 import { Violation, type SimProcess, type World } from '../../world/types.js';
 import { Aftermath, keyspaceAt, systemAt, written } from './aftermath.js';
-import { tenureIn, type HeldKeys, type Moment, type Moments } from './moments.js';
+import { isLeaving, tenureIn, type HeldKeys, type Moment, type Moments } from './moments.js';
 
 /** The time from the end of one world to the next, by the clock that is furthest ahead. */
 const GAP_MS = 5000;
@@ -68,6 +68,14 @@ function within({ kind }: DisasterPlan, { survivor }: Moment, { invariant, messa
 
 function partitionOf(keyspace: Keyspace, tag: string): Keyspace {
   return keyspace.partitions?.groups[keyspace.partitions.of(tag)] ?? keyspace;
+}
+
+/** Whether the system group has a majority without `lost`. A removal of the moment goes on, and takes a voter away. */
+function keepsMajority(world: World, lost: readonly SimProcess[]): boolean {
+  const all = [...world.processes.values()];
+  const removed = all.flatMap(({ member }) => member?.memberships.latest.membership.removed ?? []);
+  const staying = all.filter((each) => !lost.includes(each) && !removed.includes(each.id) && !isLeaving(world, each));
+  return staying.length > lost.length;
 }
 
 interface DisasterOptions extends DisastersOptions {
@@ -135,7 +143,7 @@ class Disaster {
     for (const name of [MIXED_KEYSPACE, 'default']) {
       const holders = shuffled(prng, await this.#holders(cluster, name, tag));
       const lost = holders.slice(0, Math.ceil(holders.length / 2));
-      if (holders.length === cluster.processes.length || 2 * lost.length >= cluster.processes.length) continue;
+      if (holders.length === cluster.processes.length || !keepsMajority(world, lost)) continue;
       await this.#take(cluster, name, tag);
       const survivor = holders.at(-1);
       if (survivor !== undefined && holders.length > 2) await this.#takeWithout(cluster, survivor, name, tag);

@@ -62,6 +62,14 @@ export function tenureIn(record: PlacedRecord | undefined): string | null {
   return `${record?.isOfTopology === true ? 0 : (record?.created ?? 0)} ${record?.lastMove ?? 0}`;
 }
 
+/** Whether some replica has applied the order to remove the process, and has not seen the end of that removal. */
+export function isLeaving({ processes }: World, { id }: SimProcess): boolean {
+  return [...processes.values()].some(({ disk, member }) => {
+    const intents = member === null || member.closed ? null : unlessDamaged(disk, () => readIntents(member.reader));
+    return intents !== null && leaversOf(intents).some((leaver) => leaver.id === id);
+  });
+}
+
 function recordAt({ served }: SimProcess): PlacedRecord | undefined {
   return served?.records().find(({ config }) => config.name === MIXED_KEYSPACE);
 }
@@ -134,7 +142,7 @@ export class Moments implements Observer {
         machines,
         held: this.#held.get(process.id),
         isInSplit,
-        isLeaving: this.#isLeaving(process),
+        isLeaving: isLeaving(this.#options.world, process),
       };
     }
   }
@@ -144,13 +152,6 @@ export class Moments implements Observer {
     const { member, served } = process;
     if (served?.level.isRecorded !== true || !this.highest.has(MIXED_KEYSPACE)) return false;
     return member?.membershipStatus === 'voter' && this.#isSound(process);
-  }
-
-  #isLeaving({ id }: SimProcess): boolean {
-    return [...this.#options.world.processes.values()].some(({ disk, member }) => {
-      const intents = member === null || member.closed ? null : unlessDamaged(disk, () => readIntents(member.reader));
-      return intents !== null && leaversOf(intents).some((leaver) => leaver.id === id);
-    });
   }
 
   #isSound(process: SimProcess): boolean {
