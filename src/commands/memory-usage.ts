@@ -1,5 +1,6 @@
 /** The estimate of MEMORY USAGE, for plain requests and for scripts. */
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
+import { LIMITS } from '../base/limits.js';
 import { Hash } from '../kv/collections/hash.js';
 import { collectionId, collectionLength, PACKED } from '../kv/collections/header.js';
 import type { CollectionType, Item, KeyString, KvReader } from '../kv/types.js';
@@ -23,7 +24,8 @@ const RECORD_BYTES = 25;
 
 /** The number of elements from which the size of a large collection is extrapolated. */
 const SAMPLES = 8;
-const PAGE_RECORDS = 256;
+/** The bounds of the records that a count holds at a time. One record may have 8 MiB. */
+const PAGE = { end: null, limit: 256, maxBytes: LIMITS.scanBytes } as const;
 /** The assumed size of an element if another replica holds the partition, or if all sampled fields have expired. */
 const UNKNOWN_ELEMENT_BYTES = 64;
 
@@ -69,12 +71,12 @@ function recordBytes(tx: Transaction, name: KeyString, type: CollectionType): nu
   const collection = tx.collection(name, type);
   let bytes = 0;
   for (let start = ''; ; start += '\0') {
-    const records = collection?.scan({ start, end: null, limit: PAGE_RECORDS }) ?? [];
+    const records = collection?.scan({ ...PAGE, start }) ?? [];
+    if (records.length === 0) return bytes;
     for (const [subKey, value] of records) {
       bytes += subKey.length + value.length;
       start = subKey;
     }
-    if (records.length < PAGE_RECORDS) return bytes;
   }
 }
 

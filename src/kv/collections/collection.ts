@@ -22,6 +22,8 @@ export interface RecordRange {
   readonly reverse?: boolean;
   /** The largest number of records to return, at least 1. */
   readonly limit: number;
+  /** A scan of the element map ends with the record at which the values reach this many bytes. */
+  readonly maxBytes?: number;
   /** Announces further pages (commands/read-ahead.ts). The range must ascend, and hold no tree nodes, which are edited in place. */
   readonly readsAhead?: boolean;
 }
@@ -71,7 +73,7 @@ export interface Collection extends Meter {
    */
   beginLoad(): RecordLoader | null;
   /**
-   * Reads the first `limit` records of a range; fewer only if the range has no more. Unless the collection is packed, a
+   * Reads the first `limit` records of a range; fewer only at its end or at `maxBytes`. Unless the collection is packed, a
    * scan opens a cursor in each run of the store, which costs as much as ten or more point reads.
    */
   scan(range: RecordRange): readonly SubRecord[];

@@ -50,8 +50,6 @@ export function nextIdOf(elements: Pick<ElementReader, 'get'>): number {
 export interface ElementScan extends RecordRange {
   /** Allows scan-cache.ts. The range must hold no tree nodes, whose edits in place do not invalidate it. */
   readonly isCached?: boolean;
-  /** The scan ends with the record at which the values reach this many bytes. */
-  readonly maxBytes?: number;
   /** Called with the size of each record before it is added to the result. It may throw to end the scan. */
   readonly onRecord?: (bytes: number) => void;
   /** Reports skipped tombstones. Their number differs between replicas. */

@@ -155,4 +155,11 @@ export const REDIS_MUTANTS: readonly Mutant[] = [
     by: ['pipeline-order', 'pipeline-monotonic'],
     edits: [{ file: 'src/api/resp/placed-session.js', find: 'this.hasForwarded && marks.size > 0', replace: 'false' }],
   },
+  {
+    name: 'counted-page-unbounded',
+    title: 'MEMORY USAGE with SAMPLES 0 holds 256 records at a time, whatever their size',
+    rule: 'none',
+    test: 'test/unit/api/resp/commands/collections.test.ts',
+    edits: [{ file: 'src/commands/memory-usage.js', find: 'maxBytes: LIMITS.scanBytes', replace: '' }],
+  },
 ];

@@ -3,6 +3,7 @@ import t from 'tap';
 import type { Client } from '../../../../../src/api/resp/client.js';
 import { availabilityOf } from '../../../../../src/api/resp/commands/availability.js';
 import type { Request } from '../../../../../src/api/resp/request.js';
+import { ElementStore } from '../../../../../src/kv/collections/element-store.js';
 import { LOWEST_LEVEL } from '../../../../../src/kv/feature-level.js';
 import { SUPPORTED_LEVEL } from '../../../../../src/state-machine/supported-level.js';
 import { writes } from '../../../../../src/api/resp/metadata.js';
@@ -125,6 +126,16 @@ t.test('MEMORY USAGE with SAMPLES 0 counts elements of very unequal sizes', asyn
     t.equal(await client.ask('MEMORY', 'USAGE', key, 'SAMPLES', '1000'), reply);
     t.equal(await client.ask('EVAL', 'return redis.call("MEMORY", "USAGE", KEYS[1], "SAMPLES", 0)', '1', key), reply);
   }
+});
+
+t.test('MEMORY USAGE with SAMPLES 0 holds few large elements at a time', async (t) => {
+  const { client } = await openRespSession(t);
+  for (let at = 0; at < 20; at++) await client.ask('HSET', 'hash', `f${at}`, 'x'.repeat(900_000));
+  const scans = t.capture(ElementStore.prototype, 'scan', Reflect.get(ElementStore.prototype, 'scan'));
+  const bytes = Number((await client.ask('MEMORY', 'USAGE', 'hash', 'SAMPLES', '0')).slice(1));
+  t.ok(bytes > 18_000_000 && bytes < 18_010_000, `${bytes} bytes`);
+  const pages = scans().map((call) => ('returned' in call ? (call.returned as readonly unknown[]).length : 0));
+  t.equal(Math.max(...pages), 5);
 });
 
 t.test('COPY of a hash has the last writes, also after repeated copies', async (t) => {
