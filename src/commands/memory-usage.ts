@@ -87,7 +87,9 @@ function recordBytes(tx: Transaction, name: KeyString, type: CollectionType): nu
 export function storedBytes(read: Read, name: KeyString, item: Item, samples = SAMPLES): number {
   const { end, start, type } = item;
   if (type === undefined || collectionId(item) === PACKED) return end - start;
-  const counted = samples >= collectionLength(item) ? read((tx) => recordBytes(tx, name, type)) : null;
+  // By default even a short stream is not counted, because its pending lists may be long.
+  const isCounted = samples > SAMPLES && samples >= collectionLength(item);
+  const counted = isCounted ? read((tx) => recordBytes(tx, name, type)) : null;
   if (typeof counted === 'number') return end - start + counted;
   const sampling = SAMPLING[type];
   return end - start + Math.round(collectionLength(item) * sampling.copies * meanElementBytes(read, name, sampling));
