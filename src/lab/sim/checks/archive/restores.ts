@@ -222,7 +222,7 @@ export class RestoreChecks {
     try {
       for await (const _frames of backupAt(saved, atMs, { ...options, isForRestore: true, withUsers: true }));
     } catch (error) {
-      // Skewed clocks hide whether a move precedes a recent snapshot, and the time is then refused (FORMAT.md, "Moves").
+      // Skewed clocks hide whether a move precedes a recent snapshot, and the time is then refused (src/transfer/archive/FORMAT.md).
       const isRecent = chains.some(({ fromMs, snapshotIndex }) => snapshotIndex > 0 && fromMs + 2 * SKEW_MS_MAX > atMs);
       if (!isRecent || !isKvorumError(error) || !error.message.includes('its place is unknown')) throw error;
       return;
