@@ -23,7 +23,7 @@ import { MIXED_KEYSPACE } from '../../world/options.js';
 import type { Served } from '../../world/served.js';
 import { Violation, type SimProcess, type World } from '../../world/types.js';
 import { Aftermath, keyspaceAt, systemAt, written } from './aftermath.js';
-import { isLeaving, tenureIn, type HeldKeys, type Moment, type Moments } from './moments.js';
+import { intentsFor, tenureIn, type HeldKeys, type Moment, type Moments } from './moments.js';
 
 /** The time from the end of one world to the next, by the clock that is furthest ahead. */
 const GAP_MS = 5000;
@@ -74,7 +74,8 @@ function partitionOf(keyspace: Keyspace, tag: string): Keyspace {
 function keepsMajority(world: World, lost: readonly SimProcess[]): boolean {
   const all = [...world.processes.values()];
   const removed = all.flatMap(({ member }) => member?.memberships.latest.membership.removed ?? []);
-  const staying = all.filter((each) => !lost.includes(each) && !removed.includes(each.id) && !isLeaving(world, each));
+  const isLeaving = (each: SimProcess): boolean => intentsFor(world, each).some(({ state }) => state === 'leaving');
+  const staying = all.filter((each) => !lost.includes(each) && !removed.includes(each.id) && !isLeaving(each));
   return staying.length > lost.length;
 }
 
@@ -170,8 +171,8 @@ class Disaster {
           if (keyspace === MIXED_KEYSPACE && !holders.includes(id)) lacking.push(partition);
         await recoverAlone(stopped, plans, prng.uint32().toString(16).padStart(32, 'f'), wallMs);
       } catch (error) {
-        // A replica that a group has removed is refused, as documented: its copy ends at the removal.
-        if (moment.isLeaving && isKvorumError(error) && error.code === 'not_member') return;
+        // A replica that a group has removed, or has yet to add, is refused, as documented: its copy is incomplete.
+        if (moment.isChanging && isKvorumError(error) && error.code === 'not_member') return;
         throw isKvorumError(error) ? new Violation('disaster-survived', `kvorum recover: ${error.message}`) : error;
       } finally {
         await stopped.close();

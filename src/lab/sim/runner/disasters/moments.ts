@@ -1,7 +1,7 @@
 import { parseGroupId, type GroupId, type ReplicaId } from '../../../../base/brand.js';
 import { createPrng, type Prng } from '../../../../base/prng.js';
 import type { Topology } from '../../../../config/topology.js';
-import { leaversOf, readIntents } from '../../../../replica/control/members/intents.js';
+import { readIntents, type Intent } from '../../../../replica/control/members/intents.js';
 import { SYSTEM_GROUP, type PlacedRecord } from '../../../../replica/control/metadata/records.js';
 import { isLeaderless } from '../../../../replica/groups/any-member.js';
 import type { SimulatedFileSystem } from '../../../../storage/memory/simulated-file-system.js';
@@ -35,8 +35,8 @@ export interface Moment {
   readonly machines: readonly MachineImage[];
   readonly held: HeldKeys | undefined;
   readonly isInSplit: boolean;
-  /** Whether the survivor's removal has begun, so that its groups may have gone on without it. */
-  readonly isLeaving: boolean;
+  /** Whether the survivor's addition or removal is under way, so that some groups may not have it as a member. */
+  readonly isChanging: boolean;
 }
 
 export interface MomentsOptions {
@@ -62,11 +62,11 @@ export function tenureIn(record: PlacedRecord | undefined): string | null {
   return `${record?.isOfTopology === true ? 0 : (record?.created ?? 0)} ${record?.lastMove ?? 0}`;
 }
 
-/** Whether some replica has applied the order to remove the process, and has not seen the end of that removal. */
-export function isLeaving({ processes }: World, { id }: SimProcess): boolean {
-  return [...processes.values()].some(({ disk, member }) => {
+/** The orders to add or remove the process that some replica has applied, without having seen their end. */
+export function intentsFor({ processes }: World, { id }: SimProcess): readonly Intent[] {
+  return [...processes.values()].flatMap(({ disk, member }) => {
     const intents = member === null || member.closed ? null : unlessDamaged(disk, () => readIntents(member.reader));
-    return intents !== null && leaversOf(intents).some((leaver) => leaver.id === id);
+    return intents?.list.filter((intent) => intent.id === id) ?? [];
   });
 }
 
@@ -142,7 +142,7 @@ export class Moments implements Observer {
         machines,
         held: this.#held.get(process.id),
         isInSplit,
-        isLeaving: isLeaving(this.#options.world, process),
+        isChanging: intentsFor(this.#options.world, process).length > 0,
       };
     }
   }
