@@ -32,8 +32,7 @@ export const STATE_MUTANTS: readonly Mutant[] = [
     name: 'change-set-keeps-first-header',
     title: 'a change set has the first version of a collection that its commands rewrite',
     rule: 'X2',
-    mixed: true,
-    engine: 'raft',
+    test: 'test/unit/replica/groups/execution/change-sets.test.ts',
     edits: [
       {
         file: 'src/kv/change-set-writer.js',

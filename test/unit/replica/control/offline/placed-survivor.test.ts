@@ -83,7 +83,7 @@ t.test('a semisync partition without a checkpoint or a change of its quorum stay
   const plans = planRecovery(stopped);
   await recoverAlone(stopped, plans, 'ab'.repeat(16));
   await stopped.close();
-  t.equal(plans.find(({ keyspace }) => keyspace === 'placed')?.engine, 'semisync');
+  if (!t.equal(plans.find(({ keyspace }) => keyspace === 'placed')?.engine, 'semisync')) return;
   await cluster.start(id);
   await cluster.sleep(3000);
   t.strictSame(cluster.failures, []);
