@@ -71,8 +71,8 @@ export const REGRESSION_MUTANTS: readonly Mutant[] = [
     title: 'a restarted replica stays a duplicate after the peer that refused it has failed',
     rule: 'none',
     plan: 'test/regressions/duplicate-refusal-outlives-its-sender.json',
-    by: ['liveness'],
-    edits: [edit('replica/control/admission/admission', 'this.#refusals.onDialFailed(peer);', '')],
+    test: 'test/unit/replica/control/admission/refusals.test.ts',
+    edits: [edit('replica/control/admission/refusals', 'link.peer === peer && link.isAbsent === true', 'false')],
   },
   {
     name: 'expiry-by-clock-of-forwarder',

@@ -1,7 +1,9 @@
 import { mkdirSync, readdirSync, rmdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
+import { mock } from 'node:test';
 import t from 'tap';
 import { replicaId } from '../../../../../src/base/brand.js';
+import type { Databases } from '../../../../../src/replica/control/catalog/databases.js';
 import { loadTopology } from '../../../../../src/config/load.js';
 import type { Topology } from '../../../../../src/config/topology.js';
 import { NoteFile } from '../../../../../src/host/note-file.js';
@@ -39,6 +41,14 @@ void t.test('an emptied founder waits for its cluster, and founds another only i
     await Promise.race([creation, cluster.sleep(100)]),
     /n1 has an empty data directory, but was in cluster/,
   );
+  // A replica whose database numbers are claimed already skips the write that has refused the first creation.
+  const system = cluster.node('n1').router.system!;
+  const claims = mock.method(system.databases as Databases, 'prepare', () => Promise.resolve());
+  t.matchStrict(
+    await Promise.race([system.create('early', {}).catch(String), cluster.sleep(100)]),
+    /has no members yet/,
+  );
+  claims.mock.restore();
   for (const id of ['n2', 'n3']) await start(cluster, id);
   await holds(cluster, 'n1', 'default');
   for (const id of THREE) t.equal(cluster.node(id).router.keyspace('early'), undefined, 'it records no keyspace');
