@@ -177,7 +177,8 @@ function semisyncState(
     : null;
   const found = trouble ?? orderedTrouble(member, core, sources);
   const awaitsOperator = core.leader === null && member.promotion === 'manual';
-  const remedy = 'promotion is manual, so start the last leader, or run `kvorum leader transfer --to <follower>`';
+  const command = `kvorum leader transfer --to <follower> --keyspace ${parseGroupId(member.group).keyspace}`;
+  const remedy = `promotion is manual, so start the last leader, or run \`${command}\``;
   return { trouble: awaitsOperator ? `${found}; ${remedy}` : found, detail: progressOf(member, core) };
 }
 

@@ -127,6 +127,10 @@ t.test('a follower without a leader advises a promotion only if that is manual',
     await cluster.until('readiness', () => check()?.ok);
     cluster.isolate('n2');
     await cluster.until('no leader', () => check()?.detail.startsWith('no leader is known'));
-    t.equal(check()?.detail.endsWith('`kvorum leader transfer --to <follower>`'), promotion === 'manual', promotion);
+    t.equal(
+      check()?.detail.endsWith('`kvorum leader transfer --to <follower> --keyspace default`'),
+      promotion === 'manual',
+      promotion,
+    );
   }
 });
