@@ -1,2 +1,2 @@
 /** The version of Kvorum; package.json says the same (a test compares them). */
-export const VERSION = '0.10.0';
+export const VERSION = '0.11.0';

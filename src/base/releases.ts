@@ -16,9 +16,10 @@ export interface Release {
 }
 
 export const RELEASE_0_9: Release = { name: '0.9', commit: '35f55927', protocol: 14, level: 8 };
-export const RELEASE_0_10: Release = { name: '0.10', commit: null, protocol: 15, level: 9 };
+export const RELEASE_0_10: Release = { name: '0.10', commit: '9e2ce8c4d', protocol: 15, level: 9 };
+export const RELEASE_0_11: Release = { name: '0.11', commit: null, protocol: 16, level: 10 };
 
-/** All versions, oldest first. Those before 0.9 serve only to name a peer that is refused. */
+/** All versions, oldest first. Those before 0.10 serve only to name a peer that is refused. */
 export const RELEASES: readonly [Release, ...Release[]] = [
   { name: '0.1', commit: '5daa68d', protocol: 3, level: 0 },
   { name: '0.2', commit: '4495295b', protocol: 6, level: 0 },
@@ -30,10 +31,11 @@ export const RELEASES: readonly [Release, ...Release[]] = [
   { name: '0.8', commit: '777a6918', protocol: 13, level: 7 },
   RELEASE_0_9,
   RELEASE_0_10,
+  RELEASE_0_11,
 ];
 /** The one older release with which this build shares a cluster. The files of all releases open. */
-export const PREVIOUS_RELEASE = RELEASE_0_9;
-export const CURRENT_RELEASE = RELEASE_0_10;
+export const PREVIOUS_RELEASE = RELEASE_0_10;
+export const CURRENT_RELEASE = RELEASE_0_11;
 
 /** Versions of the peer protocol, both ends included. */
 export interface VersionRange {

@@ -3,12 +3,11 @@ import type { Status } from '../client/status.js';
 import { VERSION } from '../version.js';
 
 /** The oldest version that this one works with. */
-const PREVIOUS_VERSION = '0.9.0';
+const PREVIOUS_VERSION = '0.10.0';
 
 /** The notes for an upgrade from the previous release. CHANGELOG.md lists the changes for users. */
 const NOTES: readonly string[] = [
-  'Make a backup first. A replica can go back to 0.9 only until the last one has started with 0.10: then the cluster rises to feature level 9, and 0.9 can neither open its data directories nor connect.',
-  'Defaults change: CLUSTER is refused unless api.redisCluster is set, repair.auto and boundScripts are true, and semisync reads are strong. MSET across partitions is refused. CHANGELOG.md has the step for each.',
+  'Make a backup first. A replica can go back to 0.10 only until the last one has started with 0.11: then the cluster rises to feature level 10, and 0.10 can neither open its data directories nor connect.',
 ];
 
 /** Returns the status, or throws with the way to upgrade if the replica is older than the previous release. */

@@ -17,13 +17,14 @@
  * - 6: the leader of a `semisync` pair can be rebuilt during a removal.
  * - 7: a cluster without a system group gets a history id, each epoch of `semisync` gets an id, and leases are renewed silently.
  * - 8: TIME and PUBLISH are calls of their transaction, users can be denied commands, and the cluster can be archived.
- * - 9: the formats of 0.10.
+ * - 9: large strings are stored in pages, batches name their authors, users have ACL rules, and writes can be undone or rewound.
+ * - 10: the formats of 0.11.
  */
 import { LIMITS } from '../base/limits.js';
 import type { Command } from './types.js';
 
 /** The lowest level at which a replica writes: that of the previous release, which every peer supports. */
-export const LOWEST_LEVEL = 8;
+export const LOWEST_LEVEL = 9;
 
 /** The feature level from which the leader executes every command with calls before it is logged. */
 export const ADMISSION_LEVEL = 3;
@@ -92,7 +93,7 @@ export const SIEVE_LEVEL = 9;
 export const RECORD_LOADS_LEVEL = 9;
 
 /** The highest feature level that changed a format. Commands may add levels (state-machine/supported-level.ts). */
-export const FORMAT_LEVEL = 9;
+export const FORMAT_LEVEL = 10;
 
 /** The feature level that `command` was written for. */
 export function levelOf({ calls, level }: Pick<Command, 'calls' | 'level'>): number {

@@ -15,6 +15,7 @@ export const RELEASES = [
   '088b8f38',
   '777a6918',
   '35f55927',
+  '9e2ce8c4d',
 ] as const;
 export type Release = (typeof RELEASES)[number];
 

@@ -1,12 +1,12 @@
 import { readdirSync } from 'node:fs';
 import { join } from 'node:path';
-import { RELEASE_0_9 } from '../../src/base/releases.js';
+import { PREVIOUS_RELEASE } from '../../src/base/releases.js';
 import type { TestCluster } from '../cluster/test-cluster.js';
 
 export const PATIENCE_MS = 120_000;
 
 /** The feature level of the last release. */
-export const LAST_LEVEL: number = RELEASE_0_9.level;
+export const LAST_LEVEL: number = PREVIOUS_RELEASE.level;
 
 /** The settings that all releases read. Checkpoints and new log segments come often, so that the disk has some of everything. */
 export const SETTINGS = {
