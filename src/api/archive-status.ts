@@ -1,4 +1,5 @@
 /** How far the cluster's archives are behind, for GET /status, the warnings and the metrics. */
+import { shellWord } from '../base/shell.js';
 import { visible } from '../base/visible.js';
 import type { ArchiveView } from '../observe/cluster-view.js';
 import type { Warning } from '../observe/warnings.js';
@@ -46,8 +47,7 @@ function detailOf(
     toMs === null
       ? 'has reported no restorable time yet'
       : `restores the cluster only up to ${new Date(toMs).toISOString()}`;
-  // Only a plain address is safe to paste into a shell.
-  const word = /^[\w/:.@-]+$/.test(address) ? address : '<target>';
+  const word = shellWord(address);
   if (isRecovered)
     return visible(
       `${target} ${state}. It is from before a recovery, and cannot be continued: start \`kvorum archive run\` with a new directory or prefix, and run \`kvorum archive forget ${word}\`, which deletes no object`,

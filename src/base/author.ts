@@ -1,4 +1,4 @@
-import { Buffer } from 'node:buffer';
+import { Buffer, isUtf8 } from 'node:buffer';
 
 /**
  * The author of a write, as the log stores it while the cluster has an archive: the user, the client's name and its
@@ -26,11 +26,25 @@ export function authorOf(user: string | null, client: string, address: string): 
   return `${user ?? ''}\n${client.slice(0, NAME_CHARACTERS_MAX)}\n${client === '' ? address : ''}`;
 }
 
+/** The log has a client's name with one character for each byte of its HTTP header, which is Latin-1 unless it is UTF-8. */
+function decodedName(name: string): string {
+  if (!/[^ -~]/.test(name)) return name;
+  const bytes = Buffer.from(name, 'latin1');
+  // A name that was cut may end inside a character.
+  const whole = name.length === NAME_CHARACTERS_MAX ? [0, 1, 2, 3] : [0];
+  return (
+    whole
+      .map((cut) => bytes.subarray(0, bytes.length - cut))
+      .find((each) => isUtf8(each))
+      ?.toString() ?? name
+  );
+}
+
 /** Expiry and eviction stand as the name of a client without a user. */
 export function partsOf(author: Author | null): AuthorParts {
   if (author === EXPIRY || author === EVICTION) return { user: null, client: author, address: null };
   const [user, client, address] = author?.split('\n') ?? [];
-  return { user: user || null, client: client || null, address: address || null };
+  return { user: user || null, client: client ? decodedName(client) : null, address: address || null };
 }
 
 /** A flush or a range deletion in a leaderless keyspace, whose log has only the removals of single keys. */
@@ -71,6 +85,11 @@ export function hostOfAuthor(address: string): string {
 export function isAuthorNamed(author: Author | null, name: string): boolean {
   const { address, client, user } = partsOf(author);
   if (name === user || name.slice(0, NAME_CHARACTERS_MAX) === client) return true;
+  if (
+    name.length > NAME_CHARACTERS_MAX / 3 &&
+    client === decodedName(Buffer.from(name).toString('latin1', 0, NAME_CHARACTERS_MAX))
+  )
+    return true;
   // A listener on both IP versions sees an IPv4 client under a mapped address.
   return address !== null && [address, hostOfAuthor(address).replace(/^::ffff:(?=\d+\.)/, '')].includes(name);
 }

@@ -120,8 +120,8 @@ function onStreamErrors(): void {
 /** The first failure's report. Later ones are dropped, since a stdout error also rejects the pending write. */
 let reported: Promise<void> | null = null;
 
-function fail(error: unknown): Promise<void> {
-  return (reported ??= report(error));
+function fail(error: unknown, program?: Command): Promise<void> {
+  return (reported ??= report(error, program));
 }
 
 async function failAtOnce(error: unknown): Promise<never> {
@@ -129,10 +129,11 @@ async function failAtOnce(error: unknown): Promise<never> {
   process.exit();
 }
 
-async function report(error: unknown): Promise<void> {
+async function report(error: unknown, program?: Command): Promise<void> {
   const failure = failureOf(error);
   const { formatError } = await import('./output/error.js');
-  printMasked(`${formatError(failure)}\n`);
+  const { connectedText } = await import('./pasted-command.js');
+  printMasked(`${formatError(failure, program && ((text) => connectedText(program, text)))}\n`);
   const isBug = failure.code === 'internal' && !isKvorumError(error);
   if (isBug && error instanceof Error) printMasked(`${error.stack ?? ''}\n`);
   process.exitCode = failure.spec.exit;
@@ -141,12 +142,13 @@ async function report(error: unknown): Promise<void> {
 /** Runs the command line and sets the exit code. */
 export async function runProgram(argv: readonly string[], commands: Commands): Promise<void> {
   onStreamErrors();
+  let program: Command | undefined;
   try {
     const args = typedArguments(argv.slice(2));
-    const program = await createProgram(args, commands);
+    program = await createProgram(args, commands);
     await program.parseAsync(args, { from: 'user' });
   } catch (error) {
-    if (!(error instanceof CommanderError)) return fail(error);
+    if (!(error instanceof CommanderError)) return fail(error, program);
     // Commander's errors are usage errors, including the help shown for a missing subcommand.
     process.exitCode = error.exitCode === 0 ? 0 : 2;
   }

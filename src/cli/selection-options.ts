@@ -4,7 +4,7 @@ import { systemClock } from '../base/clock.js';
 import { KvorumError } from '../base/errors/error.js';
 import type { KeyString } from '../kv/types.js';
 import type { Selection } from '../transfer/revert/selection.js';
-import { prefixOption } from './key-prefix.js';
+import { addPrefixOptions } from './key-prefix.js';
 import { instant } from './times.js';
 
 export interface SelectionFlags {
@@ -27,12 +27,12 @@ function addAuthor(name: string, earlier: readonly string[] = []): readonly stri
 
 export function addSelectionOptions(command: Command, needsSince: boolean): Command {
   const since = `the first time, such as 2027-03-02T14:02Z or '1 hour ago'; local without a zone`;
-  return command
+  command
     .addOption(timeOption('--since <time>', since).makeOptionMandatory(needsSince))
     .addOption(timeOption('--until <time>', 'the last time (default: now)'))
     .option('--by <author...>', "only the writes of these users, clients' names or addresses", addAuthor)
-    .option('--keyspace <name...>', 'only these keyspaces')
-    .addOption(prefixOption());
+    .option('--keyspace <name...>', 'only these keyspaces');
+  return addPrefixOptions(command);
 }
 
 export function selectionOf({ by = [], keyspace = [], prefix = '', since = 0, until }: SelectionFlags): Selection {

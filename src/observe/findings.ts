@@ -176,18 +176,20 @@ export function absencesOf(status: Pick<Status, 'dead_replicas' | 'downtimes' | 
     detail: describeChange(change),
   }));
   const announced = status.downtimes.map(({ replica, until_ms: untilMs }) => {
-    const detail = `it keeps its partitions until ${new Date(untilMs).toISOString()}; kvorum member downtime ${replica} --minutes 0 ends that`;
+    const detail = `it keeps its partitions until ${new Date(untilMs).toISOString()}; \`kvorum member downtime ${replica} --minutes 0\` ends that`;
     return { replica, finding: 'downtime_announced', detail };
   });
   const dead = status.dead_replicas.map(({ moving, replica, staying }) => {
     const parts = [
-      ...(moving === 0 ? [] : [`partitions that are being copied elsewhere: ${moving} (kvorum rebalance --status)`]),
+      ...(moving === 0
+        ? []
+        : [`partitions that are being copied elsewhere: ${moving} (\`kvorum rebalance --status\`)`]),
       ...staying.map(
         ({ keyspace, partitions, reason }) =>
           `partitions of ${keyspace} that stay: ${partitions}, because ${STAY_REASONS[reason]}`,
       ),
     ];
-    const done = `no placed partition is left on it. If it is gone for good: kvorum member remove ${replica}, or member replace; if it returns: kvorum rebalance`;
+    const done = `no placed partition is left on it. If it is gone for good: \`kvorum member remove ${replica}\`, or member replace; if it returns: \`kvorum rebalance\``;
     return { replica, finding: 'replica_dead', detail: parts.join('; ') || done };
   });
   return [...changes, ...announced, ...dead];
@@ -240,7 +242,7 @@ function splits(answered: readonly Answered[], down: ReadonlySet<string>): Findi
     const names = awaited.map((id) => (down.has(id) ? `${id} (down)` : id));
     const waits = names.length === 0 ? '' : ` waits for ${names.join(', ')}, and`;
     const remedy = mayCancel
-      ? `kvorum keyspace split ${keyspace} --cancel ends it`
+      ? `\`kvorum keyspace split ${keyspace} --cancel\` ends it`
       : 'It ends when they are back, or removed';
     const detail = `the split of keyspace ${keyspace}${waits} ${holds ? 'holds all writes' : 'lets writes go on'}. ${remedy}`;
     return { replica: 'cluster', finding: 'split_under_way', detail };

@@ -4,6 +4,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { Readable, Writable } from 'node:stream';
 import { fileURLToPath } from 'node:url';
+import { shellLine } from '../../src/base/shell.js';
 import { portsBelowEphemeral } from '../cluster/ports.js';
 import { CALM_LINE } from '../fixtures/calm.js';
 
@@ -36,8 +37,17 @@ function launch(
 }
 
 /** Runs `kvorum …` to its end, without what the environment of the test may say. stdout is decoded as latin1. */
-export async function run(args: readonly string[], { cwd, env, input }: RunOptions = {}): Promise<Outcome> {
-  const child = launch(args, env, { cwd });
+export function run(args: readonly string[], { cwd, env, input }: RunOptions = {}): Promise<Outcome> {
+  return outcomeOf(launch(args, env, { cwd }), input);
+}
+
+/** Like `run`, for a line that is pasted into bash. */
+export function paste(line: string, { cwd, env }: RunOptions = {}): Promise<Outcome> {
+  const script = `kvorum() { ${shellLine([process.execPath, KVORUM])} "$@"; }\n${line}`;
+  return outcomeOf(spawn('bash', ['--norc', '-c', script], { cwd, env: { PATH: process.env['PATH'], ...env } }));
+}
+
+async function outcomeOf(child: Child, input?: Buffer): Promise<Outcome> {
   let stdout = '';
   let stderr = '';
   child.stdout.on('data', (chunk: Buffer) => (stdout += chunk.toString('latin1')));

@@ -6,7 +6,7 @@ import { withOpenArchive } from '../../src/transfer/revert/cluster/open-archive.
 import { rewind } from '../../src/transfer/revert/rewind.js';
 import { choose } from '../../src/transfer/archive/cluster/archived-backup.js';
 import type { RevertTarget } from '../../src/transfer/revert/target.js';
-import { run } from '../cli/program.js';
+import { paste, run } from '../cli/program.js';
 import { IS_LONG } from '../fixtures/effort.js';
 import { retryUntil, until } from '../fixtures/until.js';
 import { ArchivedCluster } from './archived-cluster.js';
@@ -100,6 +100,18 @@ t.test('restore --rewind', async (t) => {
     await redis.flushall();
   });
 
+  await t.test('the advised command takes back a rewind of a prefix with any bytes', async (t) => {
+    const key = Buffer.from("\0\x1f\xff'%`$ 7", 'latin1');
+    await redis.set(key, 'old');
+    const moment = await site.moment();
+    await redis.set(key, 'new');
+    const prefix = ['--prefix', key.toString('base64', 0, 8), '--key-encoding', 'base64'];
+    const rewound = await rewindTo(moment, '--keyspace', 'default', ...prefix);
+    t.equal(await redis.get(key), 'old');
+    t.hasStrict(await paste(rewound.trim().split('\n').at(-1) ?? ''), { exit: 0 });
+    t.equal(await redis.getdel(key), 'new');
+  });
+
   if (!IS_LONG) return;
 
   await t.test('newer keys go, watches and caches learn of it, and the rewind can be rewound', async (t) => {
@@ -145,8 +157,7 @@ t.test('restore --rewind', async (t) => {
     t.hasStrict(change, { key: 'newer', type: 'delete' });
     await watch.return?.();
 
-    const back = rewound.trim().split('\n').at(-1)?.trim().split(' ').slice(1) ?? [];
-    await site.output(...back);
+    t.hasStrict(await paste(rewound.trim().split('\n').at(-1) ?? ''), { exit: 0 });
     t.strictSame(await contents('--keyspace', 'default'), abandoned);
   });
 
@@ -184,12 +195,12 @@ t.test('restore --rewind', async (t) => {
     }
     t.equal(await site.redis(t, 0, { db: 1 }).set('other', '1'), 'OK');
     const advice = await retryUntil('the warning', async () => {
-      const found = /kvorum (restore .*--rewind[^\n"]*?p:)/.exec((await site.kvorum('doctor')).stdout);
+      const found = /`(kvorum restore .*?)`/.exec((await site.kvorum('doctor')).stdout);
       if (found === null) throw new Error('none yet');
       return found[1];
     });
     await t.rejects(rewindTo(moment, '--keyspace', 'feed'), /unfinished/);
-    await site.output(...advice.split(' '));
+    t.hasStrict(await paste(advice), { exit: 0 });
     t.strictSame(await Promise.all(['p:1', 'p:2', 'q:1'].map((key) => redis.get(key))), ['old', null, 'new']);
   });
 
@@ -206,14 +217,9 @@ t.test('restore --rewind', async (t) => {
       },
       { timeoutMs: 120_000 },
     );
-    const { stdout } = await run(['archive', 'show', target]);
-    const words =
-      stdout
-        .split('\n')
-        .find((each) => each.includes(`--at ${line.before} --rewind`))
-        ?.split('kvorum ')[1]
-        ?.split(' ') ?? [];
-    t.matchStrict(await site.output(...words), /^default: /);
+    const stdout = await site.output('archive', 'show', target);
+    const advised = stdout.split('\n').find((each) => each.includes(`--at ${line.before} --rewind`));
+    t.matchStrict((await paste(advised ?? '')).stdout, /^default: /);
     t.equal(await redis.get('kept'), '1');
   });
 });

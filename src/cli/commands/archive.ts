@@ -15,6 +15,7 @@ import { checkWritable } from '../../transfer/archive/targets/writable.js';
 import { overviewText } from '../output/archive-overview.js';
 import { printJson } from '../output/json.js';
 import { ProgressLine } from '../output/progress-line.js';
+import { connectedLine } from '../pasted-command.js';
 import { visible } from '../output/visible.js';
 import { duration } from '../times.js';
 import { changesCommand } from './archive-changes.js';
@@ -96,7 +97,11 @@ async function run(address: string, { copyEvery, keep, shortenFrom }: RunFlags, 
   }
 }
 
-function print(command: Command, overview: Overview, footer = ''): void {
+function print(command: Command, found: Overview, footer = ''): void {
+  const deletions = found.deletions.map(({ rewind, ...deletion }) =>
+    rewind === undefined ? deletion : { ...deletion, rewind: connectedLine(command, rewind) },
+  );
+  const overview = { ...found, deletions };
   if (wantsJson(command)) printJson(overview);
   else process.stdout.write(overviewText(overview) + footer);
 }

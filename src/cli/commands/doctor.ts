@@ -7,6 +7,7 @@ import { faultsAmong, findingsOf, type Examined, type Finding } from '../../obse
 import { printJson } from '../output/json.js';
 import { printTable } from '../output/table.js';
 import { keyspacesMarkedBy05, UNFINISHED_05 } from '../../transfer/import/follow/legacy/marks.js';
+import { connectedText } from '../pasted-command.js';
 import { checkRelease } from '../upgrade.js';
 import { clientCommand, clientOf, nodesIn, wantsJson } from './client-command.js';
 import { learnMembers } from './learn-members.js';
@@ -24,7 +25,10 @@ export function doctorCommand(): Command {
     .addHelpText('after', EXAMPLES)
     .action(async (_flags: unknown, command: Command) => {
       const examined = await Promise.all((await replicasOf(command)).map((replica) => examine(command, replica)));
-      const findings = [...findingsOf(examined), ...(await importFindings(command, examined))];
+      const findings = [...findingsOf(examined), ...(await importFindings(command, examined))].map((found) => ({
+        ...found,
+        detail: connectedText(command, found.detail),
+      }));
       if (wantsJson(command)) printJson({ replicas: examined.length, findings });
       else if (findings.length === 0) {
         process.stdout.write(`${examined.length} replica${examined.length === 1 ? '' : 's'}: nothing is wrong\n`);

@@ -9,7 +9,7 @@ import { exportRdb } from '../../transfer/export/rdb-export.js';
 import { RDB_FORMATS, type RdbFormat } from '../../transfer/export/rdb-output.js';
 import { OutputFile } from '../../transfer/shared/files/output-file.js';
 import { Findings } from '../../transfer/shared/findings.js';
-import { prefixOption } from '../key-prefix.js';
+import { addPrefixOptions } from '../key-prefix.js';
 import { printFindings } from '../output/findings.js';
 import { ProgressLine } from '../output/progress-line.js';
 import { visible } from '../output/visible.js';
@@ -44,13 +44,13 @@ interface ExportFlags {
 
 /** `kvorum export`: dumps a running cluster, a backup, or a stopped replica's data directory. */
 export function exportCommand(): Command {
-  return clientCommand('export', 'Write keys and values as JSON lines, or as an RDB file for Redis')
+  const exporting = clientCommand('export', 'Write keys and values as JSON lines, or as an RDB file for Redis')
     .argument(
       '[source...]',
       'a backup (- for stdin) and its increments, an archive, or the data directory of a stopped replica, for example data/n1; default: the running cluster',
     )
-    .option('--keyspace <name>', 'only this keyspace')
-    .addOption(prefixOption())
+    .option('--keyspace <name>', 'only this keyspace');
+  return addPrefixOptions(exporting)
     .addOption(atOption())
     .option('--committed', 'for a data directory: omit log entries that the replica does not know to be committed')
     .addOption(

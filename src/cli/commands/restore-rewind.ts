@@ -9,6 +9,7 @@ import { rewindLine } from '../../transfer/revert/rewind-text.js';
 import type { RewoundKeyspace } from '../../transfer/revert/rewind.js';
 import { KeyActionPrinter } from '../output/key-actions.js';
 import { ProgressLine } from '../output/progress-line.js';
+import { connectedLine } from '../pasted-command.js';
 import { clientOf, wantsJson } from './client-command.js';
 
 /** The timeout of one request, including retries while the replica is busy. */
@@ -60,7 +61,7 @@ export async function runRewind(
     ...rewound.keyspaces.map(lineOf),
     back === null
       ? `dry run of the rewind to ${utcText(atMs)}: nothing was changed`
-      : `rewound to ${utcText(atMs)}, closed for ${((pauseMs ?? 0) / 1000).toFixed(2)} s. To take this back:\n  ${back}`,
+      : `rewound to ${utcText(atMs)}, closed for ${((pauseMs ?? 0) / 1000).toFixed(2)} s. To take this back:\n  ${connectedLine(command, back)}`,
   ];
   printer.end(
     {

@@ -11,7 +11,7 @@ import { planRestore } from '../../transfer/backup/restore/restore-plan.js';
 import { RestoreLogin } from '../../transfer/backup/restore/restore-users.js';
 import { bytesText } from '../../transfer/shared/progress.js';
 import { checkKeyspacesKnown } from '../../transfer/archive/unknown-keyspace.js';
-import { prefixOption } from '../key-prefix.js';
+import { addPrefixOptions } from '../key-prefix.js';
 import { printJson } from '../output/json.js';
 import { ProgressLine } from '../output/progress-line.js';
 import { DifferingKeys, planText } from '../output/restore-report.js';
@@ -58,7 +58,7 @@ const PROTECTED =
   'The cluster has the users of the backup now: every command needs one, also to repeat this restore with --users.';
 
 export function restoreCommand(): Command {
-  return clientCommand('restore', 'Restore a backup or an archive into a running cluster', REQUEST_MS)
+  const restore = clientCommand('restore', 'Restore a backup or an archive into a running cluster', REQUEST_MS)
     .argument('<file...>', 'files from kvorum backup (- for stdin), or the target of kvorum archive run')
     .addOption(atOption())
     .option('--verify', 'only verify the files and show their contents')
@@ -76,8 +76,8 @@ export function restoreCommand(): Command {
         '--rewind',
         'make the keyspaces exactly what they were at --at: newer keys go, and clients pause meanwhile',
       ).conflicts(['missing', 'overwrite', 'into', 'verify', 'users', 'keys', 'bumpRevision']),
-    )
-    .addOption(prefixOption())
+    );
+  return addPrefixOptions(restore)
     .option('--users', 'add missing users and tokens, also with --keyspace or to a cluster that has users')
     .option('--no-users', 'restore no users and tokens')
     .option('--no-keys', 'restore users, keyspaces and revisions only')

@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import { ERRORS } from '../../base/errors/catalogue.js';
 import type { Status } from '../../client/status.js';
+import { connectedText } from '../pasted-command.js';
 import { checkRelease } from '../upgrade.js';
 import { absencesOf } from '../../observe/findings.js';
 import { printJson } from '../output/json.js';
@@ -123,7 +124,7 @@ export function statusCommand(): Command {
     .action(async ({ details = false }: { readonly details?: boolean }, command: Command) => {
       const status = checkRelease(await clientOf(command).status());
       if (wantsJson(command)) printJson(status);
-      else printStatus(status, details || !status.ready);
+      else printStatus(command, status, details || !status.ready);
       await learnMembers(command);
       if (status.ready) return;
       process.stderr.write(`replica ${status.id} is not ready: ${reasonOf(status)}\n`);
@@ -131,7 +132,7 @@ export function statusCommand(): Command {
     });
 }
 
-function printStatus(status: Status, hasDetails: boolean): void {
+function printStatus(command: Command, status: Status, hasDetails: boolean): void {
   const { archives, cluster, draining, feature_level: level, id, keyspaces, links, ready, version } = status;
   const state = draining ? 'draining' : ready ? 'ready' : 'not ready';
   const uptime = `${Math.round(status.uptime_ms / 1000)} s`;
@@ -143,11 +144,12 @@ function printStatus(status: Status, hasDetails: boolean): void {
   const restorable =
     archives.length === 0 ? ['no archive is known: see kvorum archive run'] : archives.flatMap(archiveLines);
   process.stdout.write(`\n${restorable.map(visible).join('\n')}\n`);
-  printSection(status.warnings, WARNING_COLUMNS);
-  printSection(
-    absencesOf(status).map((row) => ({ ...row })),
-    ABSENCE_COLUMNS,
-  );
+  const connected = <Row extends { readonly detail: string }>(row: Row): Pick<Row, keyof Row> => ({
+    ...row,
+    detail: connectedText(command, row.detail),
+  });
+  printSection(status.warnings.map(connected), WARNING_COLUMNS);
+  printSection(absencesOf(status).map(connected), ABSENCE_COLUMNS);
 }
 
 /** The time is the last that this replica has learned of, so it is known without a majority too. */

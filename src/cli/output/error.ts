@@ -13,12 +13,12 @@ import { visible } from './visible.js';
  *       help     Check the address and that the replica runs.
  *       see      docs/errors.md, cannot_connect
  */
-export function formatError(error: KvorumError): string {
+export function formatError(error: KvorumError, connected = (text: string): string => text): string {
   const palette = paletteFor(process.stderr);
   if (isConfigError(error)) return error.format(palette);
   const { code, message, spec } = error;
   if (message === DECLINED) return message;
-  const shown = message.split('\n').map(visible).join('\n');
+  const shown = connected(message).split('\n').map(visible).join('\n');
   const lines = [`${palette.error('error:')} ${shown}`];
   if (!message.startsWith(spec.title)) lines.push(`  because  ${spec.title}`);
   const current = currentValue(error);

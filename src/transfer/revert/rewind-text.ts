@@ -1,16 +1,13 @@
 /** The commands that repeat a rewind, or take it back. */
-import { Buffer } from 'node:buffer';
-import { shellLine } from '../../base/shell.js';
+import { prefixWords, shellLine } from '../../base/shell.js';
 import { utcText } from '../../base/time-text.js';
-import { visible } from '../../base/visible.js';
 import type { Rewind } from '../../replica/system-control.js';
 
 type Chosen = Pick<Rewind, 'atMs' | 'keyspaces' | 'target'> & Partial<Pick<Rewind, 'prefix'>>;
 
 export function rewindLine({ atMs, keyspaces, prefix = '', target }: Chosen): string {
-  const narrowed = prefix === '' ? [] : [`--prefix=${Buffer.from(prefix, 'latin1').toString()}`];
-  const words = ['restore', target, '--at', utcText(atMs), '--rewind', ...narrowed, '--keyspace', ...keyspaces];
-  return visible(shellLine(['kvorum', ...words]));
+  const words = ['restore', target, '--at', utcText(atMs), '--rewind', ...prefixWords(prefix)];
+  return shellLine(['kvorum', ...words, '--keyspace', ...keyspaces]);
 }
 
 /** Whether a rewind of `next` leaves nothing of the `unfinished` one half done. */

@@ -72,7 +72,7 @@ t.test('two of five replicas lose their disks, and their common partitions go on
   const doctor = await kvorum(cluster, survivor, 'doctor');
   t.matchStrict(doctor, {
     exit: 9,
-    stdout: /^replica .*\ncluster +partitions_unavailable .*`kvorum keyspace recover`/,
+    stdout: /^replica .*\ncluster +partitions_unavailable .*`kvorum keyspace recover --node \S+`/,
   });
   t.notMatch(doctor.stdout, /--write-quorum 0/, 'no second remedy');
   const plan = await kvorum(cluster, survivor, 'keyspace', 'recover', 'default', '--plan');

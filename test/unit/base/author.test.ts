@@ -23,3 +23,12 @@ t.test('--by matches whole names, and an address with or without its port', asyn
   const long = 'n'.repeat(500);
   t.strictSame(matching(authorOf(null, long, ''), long), [long]);
 });
+
+t.test("an HTTP client's name is found in UTF-8 and in Latin-1", async (t) => {
+  for (const name of ['büro', '東京', '東'.repeat(100)]) {
+    const author = authorOf(null, Buffer.from(name).toString('latin1'), '');
+    t.equal(partsOf(author).client, name.slice(0, 42));
+    t.strictSame([isAuthorNamed(author, name), isAuthorNamed(author, name.slice(0, 1))], [true, false]);
+  }
+  t.ok(isAuthorNamed(authorOf(null, 'büro', ''), 'büro'));
+});

@@ -172,7 +172,7 @@ t.test('a split is named once, with the replicas that it waits for', async (t) =
   );
   t.matchStrict(
     found[1]?.detail,
-    /carts waits for n3 \(down\), and lets writes go on\. kvorum keyspace split carts --cancel/,
+    /carts waits for n3 \(down\), and lets writes go on\. `kvorum keyspace split carts --cancel/,
   );
 });
 
