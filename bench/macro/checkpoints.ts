@@ -8,7 +8,7 @@ const NOT_HELD = 307;
 export async function writeCheckpoints(nodes: readonly string[], keyspace = 'default'): Promise<void> {
   for (const node of nodes) {
     for (let attempt = 1; ; attempt++) {
-      const response = await fetch(`${node}/admin/backup?keyspace=${keyspace}&collections=true&expiring_fields=true`, {
+      const response = await fetch(`${node}/admin/backup?keyspace=${keyspace}`, {
         redirect: 'manual',
       });
       await response.body?.cancel();

@@ -14,7 +14,7 @@ export const DENIABLE: ReadonlySet<string> = new Set([
   'sort_ro',
 ]);
 
-/** Among the denied commands of a user that was stored below ACL_RULES_LEVEL, this name means `channels: []`. */
+/** Among the denied commands of a user that was stored before 0.10, this name means `channels: []`. */
 export const CHANNELS = 'channels';
 
 export const FLUSHES: readonly string[] = ['flushall', 'flushdb'];

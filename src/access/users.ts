@@ -44,8 +44,8 @@ export function managesUsers({ commands, denied = [], disabled, grants, password
   return isAdmin(grants) && hasAllCommands && password !== null && disabled !== true;
 }
 
-/** True if replicas below ACL_RULES_LEVEL would allow the user too much: they ignore its rules, and take the role backup for write. */
-export function needsRulesLevel({ channels, commands, grants }: User): boolean {
+/** True if the user has rules about commands or channels, or the role backup. */
+export function hasRules({ channels, commands, grants }: User): boolean {
   return channels !== undefined || commands !== undefined || grants.some(isBackupGrant);
 }
 

@@ -6,7 +6,6 @@ import { Buffer } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import { CLAIM_MS, DELETION_RECORD, type Report, type Verdict } from '../transfer/archive/source.js';
 import { KvorumError } from '../base/errors/error.js';
-import { ARCHIVE_IDS_LEVEL } from '../kv/feature-level.js';
 import type { KvReader, Operation } from '../kv/types.js';
 import { ARCHIVE_PREFIX } from '../replica/control/metadata/archive-notes.js';
 import { itemsUnder, parse } from '../replica/control/metadata/records.js';
@@ -46,7 +45,7 @@ function recordsIn(reader: KvReader): Records {
   return new Map(Array.from(itemsUnder(reader, ARCHIVE_PREFIX), ([key, item]) => [key, parse(item) as ArchiveRecord]));
 }
 
-/** The key of the report's record, which is a free one for a new archive. An archiver of 0.9 states neither an id nor a server. */
+/** The key of the report's record, which is a free one for a new archive. A record from before 0.10 has neither an id nor a server. */
 function keyFor(all: Records, { archiveId, server, target, writer }: Report): string {
   const agree = (one?: string, other?: string): boolean => one === other || one === undefined || other === undefined;
   const here = [...all].filter(([, record]) => record.target === target && agree(record.server, server));
@@ -124,9 +123,7 @@ async function isApplied(system: Keyspace, operation: Operation): Promise<boolea
   return operations[0]?.status !== 'unmet';
 }
 
-export async function reportArchive(router: Router, given: Report): Promise<Verdict> {
-  const hasIds = (router.featureLevel?.current ?? Infinity) >= ARCHIVE_IDS_LEVEL;
-  const report = hasIds ? given : { ...given, archiveId: undefined, server: undefined };
+export async function reportArchive(router: Router, report: Report): Promise<Verdict> {
   const system = router.system?.group;
   if (system === undefined) return reportInMemory(router, report);
   for (let attempt = 0; attempt < 3; attempt++) {

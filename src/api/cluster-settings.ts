@@ -1,8 +1,6 @@
 /** The settings of the cluster that backups and archives hold. */
-import { createHash } from 'node:crypto';
 import { savedUser } from '../transfer/backup/format/access.js';
 import { optionsOf, type ClusterSettings, type SavedKeyspace } from '../transfer/backup/format/settings.js';
-import { ACL_RULES_LEVEL } from '../kv/feature-level.js';
 import { historyText } from '../replica/routing/position/text.js';
 import type { Keyspace, Router } from '../replica/router.js';
 
@@ -17,19 +15,13 @@ export function catchUp({ system }: Router): Promise<boolean> {
   });
 }
 
-/** A cluster that has just started is about to reach its level, unless it waits for a replica. */
-function reaches({ featureLevel: level }: Router, needed: number): boolean {
-  if (level === undefined) return false;
-  return level.current >= needed || (level.supported >= needed && level.waitsFor.length === 0);
-}
-
 /** See `SavedKeyspace.lineage`; null while it is unknown. */
 export function lineageOf({ lineage }: Pick<Keyspace, 'lineage'>): string | null {
   return lineage === undefined || lineage.history.cluster === null ? null : historyText(lineage.history);
 }
 
 export function settingsOf(router: Router, current: boolean): ClusterSettings {
-  const { secret = null, tokens = [], users = [] } = router.system?.users.known ?? {};
+  const { tokens = [], users = [] } = router.system?.users.known ?? {};
   const keyspaces = router.keyspaces.flatMap((keyspace): [string, SavedKeyspace][] => {
     const { leaderless, name, partitions } = keyspace;
     const lineage = lineageOf(keyspace);
@@ -55,11 +47,9 @@ export function settingsOf(router: Router, current: boolean): ClusterSettings {
     ...(redis.length > 0 && { redis: Object.fromEntries(redis) }),
     protected: !router.access.isOpen,
     access: {
-      // Only a hash of the replicas' shared secret leaves the cluster.
-      realm: secret === null ? null : createHash('sha256').update(`realm ${secret}`).digest('hex').slice(0, 32),
       current,
       ...(router.system !== undefined && { takes_denials: true }),
-      ...(reaches(router, ACL_RULES_LEVEL) && { takes_rules: true }),
+      takes_rules: true,
       users: users.map(({ created: _created, ...user }) => savedUser(user)),
       tokens,
     },

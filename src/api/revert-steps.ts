@@ -1,6 +1,5 @@
 /** The steps of a rewind at one replica. The HTTP routes and the simulator share them. */
 import { KvorumError } from '../base/errors/error.js';
-import { REWIND_LEVEL } from '../kv/feature-level.js';
 import { hurryPut } from '../replica/control/metadata/archive-notes.js';
 import { readRewind, rewindPut } from '../replica/control/metadata/rewinds.js';
 import type { Router } from '../replica/router.js';
@@ -14,17 +13,12 @@ import { readOf, submitted } from './resp/keyspace-promises.js';
 const HURRY_MS = 3000;
 
 /** Throws unless the cluster can undo and rewind. */
-export function systemFor({ featureLevel, system }: Router): SystemControl {
+export function systemFor({ system }: Router): SystemControl {
   if (system === undefined) {
     const detail = `The cluster has only lww and causal keyspaces, and so no system group to close them. Stop its clients, flush the keyspace, and restore it without --rewind`;
     throw new KvorumError('unsupported_by_engine', detail);
   }
-  if (featureLevel === undefined || featureLevel.current >= REWIND_LEVEL) return system;
-  const detail = `An undo or a rewind needs feature level ${REWIND_LEVEL}, and the cluster is at ${featureLevel.current}`;
-  // A cluster that has just started is about to reach its level.
-  if (featureLevel.waitsFor.length === 0 && featureLevel.supported >= REWIND_LEVEL)
-    throw new KvorumError('busy', detail);
-  throw new KvorumError('unsupported_operation', `${detail}. Down or older: ${featureLevel.waitsFor.join(', ')}`);
+  return system;
 }
 
 export async function hurryArchivers(router: Router): Promise<boolean> {

@@ -16,8 +16,7 @@ import type { Layout } from './layout.js';
  *   orders                     a keyspace of one group
  *   orders/3, orders/3x8       partition 3 of the first layout, and of the 8 partitions after a split
  *   orders@<cluster>.<created>.[x]<partitions>[.<hash seed>]
- *                              a label without contents: the history and layout of the other entries of `orders`. Replicas before
- *                              peer protocol 7 pass it on like the entry of any keyspace that they do not know.
+ *                              a label without contents: the history and layout of the other entries of `orders`.
  */
 export const TOKEN_VERSION = 1;
 /** Length of the truncated HMAC-SHA-256: 128 bits are unguessable, and already a third of a small token. */

@@ -50,8 +50,6 @@ const RECOVER_MS = 120_000;
 const CHECKPOINT_MS = 600_000;
 /** The margin by which the client's timeout exceeds the server's, so that the response arrives. */
 const ANSWER_SLACK_MS = 2000;
-/** Without these flags, a replica of 0.9 refuses to back up the kinds of data that they name. */
-const ALL_DATA = { collections: 'true', expiring_fields: 'true', long_keys: 'true' } as const;
 
 const CALL = ['signal', 'timeoutMs'] as const satisfies OptionName[];
 const MEMBER_CHANGE = [...CALL, 'onProgress'] as const satisfies OptionName[];
@@ -94,7 +92,7 @@ export interface RestoredItems {
   readonly expired: number;
   /** With `missing`, the number of keys that existed. */
   readonly kept?: number;
-  /** The keys that `kept` counts, in base64. A replica of 0.9 does not name them. */
+  /** The keys that `kept` counts, in base64. */
   readonly keptKeysBase64?: readonly string[];
 }
 
@@ -189,7 +187,7 @@ export class AdminClient {
   async openBackup(keyspace: string, options: BackupOptions = {}): Promise<AsyncIterable<Uint8Array>> {
     checkOptions('openBackup', options, [...CALL, 'history', 'moving', 'queued', 'since']);
     const { history, moving, queued, since, ...call } = options;
-    const flags = { moving: moving?.toString(), queued: queued === true ? 'true' : undefined, ...ALL_DATA };
+    const flags = { moving: moving?.toString(), queued: queued === true ? 'true' : undefined };
     const path = `/admin/backup${query({ keyspace, since, history, ...flags })}`;
     return await this.requests.open(path, { timeoutMs: CHECKPOINT_MS, ...call });
   }

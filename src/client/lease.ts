@@ -5,7 +5,6 @@ import { TIME_DRIFT_MAX } from '../base/time-drift.js';
 import { toBytes, type Bytes } from './bytes.js';
 import {
   backoffMs,
-  isEarly,
   isTransient,
   type LeaseRequest,
   type LockContext,
@@ -160,7 +159,6 @@ export class Lease implements HeldLease, AsyncDisposable {
       return await this.#confirm();
     } catch (error) {
       if (!isKvorumError(error)) throw error;
-      if (isEarly(error)) throw new KvorumError('busy', error.message);
       if ('key' in place || this.#isOver || error.code !== 'value_too_large') throw error;
       this.#request = null;
       this.key = place.prefix + this.#context.uniqueName();

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { systemClock, type Clock } from '../base/clock.js';
 import { elapsedMsOf } from '../base/suspensions.js';
-import { isKvorumError, type KvorumError } from '../base/errors/error.js';
+import { isKvorumError } from '../base/errors/error.js';
 import { backgroundScheduler, systemScheduler, type Scheduler } from '../base/scheduler.js';
 import { unlessAborted } from './abort.js';
 import type { Bytes } from './bytes.js';
@@ -147,11 +147,6 @@ export function isTransient(context: LockContext, error: unknown): boolean {
   if (!isKvorumError(error) || error.code === 'internal') return false;
   if (error.code === 'cannot_connect') return context.hadContact();
   return error.spec.retry !== 'never';
-}
-
-/** Whether a lease was refused by a replica of 0.9 that has started empty, and has yet to learn the feature level. */
-export function isEarly(error: KvorumError): boolean {
-  return error.code === 'unsupported_operation';
 }
 
 /** The exponential backoff after `failures` consecutive failures. */

@@ -1,5 +1,5 @@
-import { KvorumError, toKvorumError } from '../base/errors/error.js';
-import { isEarly, isTransient, perContext, type LockContext, type Renewal } from './lock-context.js';
+import { KvorumError } from '../base/errors/error.js';
+import { isTransient, perContext, type LockContext, type Renewal } from './lock-context.js';
 
 /** Timers stand still while the machine is suspended, so the deadlines are checked this often. */
 const DEADLINE_CHECK_MS = 250;
@@ -122,10 +122,8 @@ export class Renewer {
         else lease.onFailed(new KvorumError('outcome_unknown'));
       }
     } catch (error) {
-      const refusal = toKvorumError(error);
-      const failure = isEarly(refusal) ? new KvorumError('busy', refusal.message) : error;
-      if (leases.length === 1 || isTransient(this.#context, failure)) {
-        for (const lease of leases) lease.onFailed(failure);
+      if (leases.length === 1 || isTransient(this.#context, error)) {
+        for (const lease of leases) lease.onFailed(error);
         return;
       }
       // The refusal may concern one key, such as one whose rights were revoked.

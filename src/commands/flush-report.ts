@@ -1,5 +1,5 @@
 // Only its run shows whether a script flushes, and only the caller's replica knows whom to name in the audit log. The
-// replica that runs the script therefore appends a report to the replies. Releases before 0.9 ignore it.
+// replica that runs the script therefore appends a report to the replies.
 
 import { FLUSHES } from '../access/denied-commands.js';
 import type { Reply } from './types.js';

@@ -1,6 +1,5 @@
 // Tells from a request alone whether it can free space, for a disk that refuses other writes.
 
-import { writesLock } from '../kv/locks.js';
 import type { CallRequest, Calls, Command, Operation } from '../kv/types.js';
 import { isLight } from './light.js';
 import { ALL_CALLS } from './table.js';
@@ -66,7 +65,7 @@ export function mayGrow({ calls, operations, otherwise = [] }: Command): boolean
 
 /** The renewal of a lock only replaces its lease, like the PEXPIRE of a Redis lock. A refusal would end a held lock. */
 function addsData(operation: Operation): boolean {
-  if (operation.op === 'put' && operation.condition?.kind === 'revision') return !writesLock(operation);
+  if (operation.op === 'put' && operation.condition?.kind === 'revision') return operation.isLock !== true;
   return operation.op !== 'get' && operation.op !== 'delete' && operation.op !== 'renew';
 }
 

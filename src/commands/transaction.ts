@@ -217,6 +217,8 @@ export interface KeysBelow {
   readonly elements: ElementReader;
   /** True if puts mark the items of locks. Absent in a projection, so no logged command may depend on the mark. */
   readonly marksLocks?: boolean;
+  /** True if a put also gets the mark by the name of its key (kv/locks.ts). */
+  readonly guessesLocks?: boolean;
   /** See KvState.useDowntime. Absent in a projection. */
   useDowntime?(): number;
   readonly isImporting?: boolean;

@@ -8,7 +8,7 @@ import type { Transport } from '../transport/transport.js';
 /** Connects a replica's client orders to its peer links. `members` lists all replicas of the cluster. */
 export function linkClientOrders(
   replica: Replica,
-  transport: Pick<Transport, 'status' | 'versionOf'>,
+  transport: Pick<Transport, 'isUp' | 'status'>,
   members: () => readonly { readonly id: ReplicaId }[],
   timing: Pick<ClientOrdersOptions, 'clock' | 'scheduler' | 'timeoutMs'>,
 ): ClientOrders {
@@ -22,7 +22,7 @@ export function linkClientOrders(
         connected || lastError === null || receivedFrames > 0 ? peer : [],
       ),
     isStopping: (peer) => forwarding.forwarder.isStopping(peer),
-    versions: transport,
+    isUp: (peer) => transport.isUp(peer),
     ask: (to, body, timeoutMs) =>
       new Promise((resolve) =>
         peerApi.ask(to, { method: ORDER_METHOD, url: '', headers: {}, body, client: null }, timeoutMs, (outcome) =>

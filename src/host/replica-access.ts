@@ -18,7 +18,7 @@ const READ_AGAIN_MS = 20;
 export interface ReplicaAccessOptions extends Pick<AccessControlOptions, 'clock' | 'scheduler'> {
   readonly topology: Topology;
   readonly replica: Replica;
-  readonly transport: Pick<Transport, 'status' | 'versionOf'>;
+  readonly transport: Pick<Transport, 'isUp' | 'status'>;
   /** The administrator configured in the topology, if any. */
   readonly first: User | null;
   /** Whether the replica joins an existing cluster. */

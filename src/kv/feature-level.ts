@@ -65,23 +65,11 @@ export const EVICTION_FENCE_LEVEL = 5;
 /** The feature level from which there are renewals, queued locks and registrations (LEASES.md). */
 export const LEASES_LEVEL = 7;
 
-/** The feature level from which a user can have rules about commands and channels, or the role backup. */
-export const ACL_RULES_LEVEL = 9;
-
 /** The feature level from which TIME and PUBLISH are calls of their transaction (commands/queued-calls.ts). */
 export const QUEUED_CALLS_LEVEL = 8;
 
-/** The feature level from which a merging keyspace has assignments with a comparison (ZADD GT and LT). */
-export const COMPARISONS_LEVEL = 9;
-
-/** The feature level from which the record of an archive has its id and its server. Earlier releases know only its address. */
-export const ARCHIVE_IDS_LEVEL = 9;
-
 /** The feature level from which a group can be rewound, and writes can be undone (commands/revert-calls.ts). */
 export const REWIND_LEVEL = 9;
-
-/** The feature level from which a merge batch names the authors of its commands. */
-export const MERGE_AUTHORS_LEVEL = 9;
 
 /** The feature level from which large strings are stored in pages (string-store.ts), and their edits are charged by pages. */
 export const PAGED_STRINGS_LEVEL = 9;
@@ -91,6 +79,9 @@ export const SIEVE_LEVEL = 9;
 
 /** The feature level from which a call that fills a new collection is charged by blocks (collections/record-load.ts). */
 export const RECORD_LOADS_LEVEL = 9;
+
+/** The feature level from which only a put that asks for the lock mark gets it, whatever the name of its key (locks.ts). */
+export const ASKED_LOCKS_LEVEL = 10;
 
 /** The highest feature level that changed a format. Commands may add levels (state-machine/supported-level.ts). */
 export const FORMAT_LEVEL = 10;

@@ -13,9 +13,8 @@ export function hasReleasedForm(key: KeyString, valueBytes: number): boolean {
   return kind === 'election' || (kind === 'lock' && valueBytes === 0);
 }
 
-/** True for a put that asks for the lock mark, or with which a client of 0.2 to 0.5 takes or renews a lease. */
-export function writesLock({ condition, isLock, key, ttlMs, value }: Extract<Operation, { op: 'put' }>): boolean {
-  if (isLock === true) return true;
+/** True for a put with which a client of 0.2 to 0.5 took or renewed a lease. Below ASKED_LOCKS_LEVEL, such a put gets the lock mark. */
+export function resemblesLease({ condition, key, ttlMs, value }: Extract<Operation, { op: 'put' }>): boolean {
   const isLeased = ttlMs !== undefined && (condition?.kind === 'absent' || condition?.kind === 'revision');
   return isLeased && hasReleasedForm(key, value.length);
 }

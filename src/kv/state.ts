@@ -39,7 +39,7 @@ import { StringStore } from './string-store.js';
 import type { Closing, Item, KeyString, KvReader, ListedExpiries, Renewal, ScanOptions, ScanPage } from './types.js';
 import { LIMITS } from '../base/limits.js';
 import type { EvictionPolicy } from '../base/eviction.js';
-import { LOCK_MARK_LEVEL } from './feature-level.js';
+import { ASKED_LOCKS_LEVEL, LOCK_MARK_LEVEL } from './feature-level.js';
 import { holdsLock, prolonged, renewed } from './locks.js';
 import { MetadataCache } from './metadata-cache.js';
 import { Usage } from './eviction/usage.js';
@@ -278,6 +278,10 @@ export class KvState implements KvReader {
 
   get marksLocks(): boolean {
     return this.level >= LOCK_MARK_LEVEL;
+  }
+
+  get guessesLocks(): boolean {
+    return this.level < ASKED_LOCKS_LEVEL;
   }
 
   /**

@@ -47,7 +47,6 @@ export class FunctionRuntime extends Interpreter<CompiledLibrary> {
       // All stored libraries fit, so only replaced and deleted ones need to be evicted.
       compiledBytesMax: 1.5 * LIMITS.libraryBytes,
       retainedBytesMax: LIBRARY_STATE_BYTES_MAX,
-      runsFunctions: true,
     });
     this.#chunkName = this.lua.allocateCString('@user_function');
     this.#registration = new Registration(this.lua, this.values);

@@ -35,8 +35,6 @@ export interface InterpreterOptions {
   readonly compiledBytesMax: number;
   /** The Lua heap that may stay between runs. */
   readonly retainedBytesMax: number;
-  /** Functions keep state between runs, and have Valkey's interface. Scripts have that of earlier releases. */
-  readonly runsFunctions: boolean;
 }
 
 /** The size of an entry in the cache besides its weight. */
@@ -82,12 +80,12 @@ export abstract class Interpreter<Code extends Compiled> {
     lua.openLibraries();
     widenIntegers(lua);
     this.values = new Values(lua);
-    this.#redis = new RedisLibrary(lua, this.values, log, options.runsFunctions);
+    this.#redis = new RedisLibrary(lua, this.values, log);
     this.#json = new JsonLibrary(lua);
     this.#random = new MathRandom(lua);
     this.#defineLibraries();
     this.#defineClock();
-    this.sandbox = new Sandbox(lua, options.runsFunctions);
+    this.sandbox = new Sandbox(lua);
     // Outside of a protected call Lua only allocates, so an error there is a lack of memory.
     const panic = lua.function(() => {
       throw new ScriptOverMemoryLimit();

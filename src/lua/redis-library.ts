@@ -10,7 +10,6 @@ import { MEMORY_BYTES_MAX } from './output.js';
 import { errorText, REDIS_CONSTANTS, sha1 } from './redis-helpers.js';
 import type { Reply } from './reply.js';
 import type { ScriptLog } from './script-log.js';
-import { asValkeyError } from './valkey-errors.js';
 import type { Values } from './values.js';
 
 /** The server, as one run of a script sees it. Command names are in lower case. */
@@ -57,8 +56,6 @@ export class RedisLibrary {
   readonly #lua: FueledLua;
   readonly #values: Values;
   readonly #output: ScriptLog;
-  /** True for functions, which get Valkey's errors. */
-  readonly #isValkey: boolean;
   /** Command names by the hash that Lua keeps in each string, so that a call decodes no text. */
   readonly #names = Array.from<CommandName | undefined>({ length: NAME_SLOTS });
   /** Copies of short string arguments, by the same hash. */
@@ -67,8 +64,7 @@ export class RedisLibrary {
   /** The protocol version that `redis.setresp` chose. */
   #version: 2 | 3 = 2;
 
-  constructor(lua: FueledLua, values: Values, output: ScriptLog, isValkey: boolean) {
-    this.#isValkey = isValkey;
+  constructor(lua: FueledLua, values: Values, output: ScriptLog) {
     this.#output = output;
     this.#lua = lua;
     this.#values = values;
@@ -110,7 +106,7 @@ export class RedisLibrary {
       sha1hex: (l) => this.#sha1hex(l),
       setresp: (l) => this.#setResp(l),
       // Every write is replicated, whatever the flags.
-      set_repl: (l) => (lua.top(l) === 1 ? 0 : this.#malformed(l, 'ERR server.set_repl() requires one argument.')),
+      set_repl: (l) => (lua.top(l) === 1 ? 0 : this.#raise(l, 'ERR redis.set_repl() requires one argument.')),
       log: (l) => this.#log(l),
       acl_check_cmd: (l) => this.#checkRights(l),
       debug: () => 0,
@@ -132,7 +128,7 @@ export class RedisLibrary {
     const reply = typeof args === 'string' ? { error: args } : (this.#server?.call(this.#name(l), args) ?? null);
     const isError = typeof reply === 'object' && reply !== null && !(reply instanceof Uint8Array) && 'error' in reply;
     // An error may quote an argument; a script sees it without trailing line ends, as a client does.
-    this.#values.push(l, isError ? { error: this.#worded(errorText(reply.error)) } : reply, this.#version);
+    this.#values.push(l, isError ? { error: errorText(reply.error) } : reply, this.#version);
     return !isError;
   }
 
@@ -206,17 +202,8 @@ export class RedisLibrary {
 
   /** Raises a Lua error in the running script, and so never returns. */
   #raise(l: LuaState, error: string): number {
-    this.#values.push(l, { error: this.#worded(error) }, 2);
+    this.#values.push(l, { error }, 2);
     return this.#lua.exports.lua_error(l);
-  }
-
-  #worded(error: string): string {
-    return this.#isValkey ? asValkeyError(error) : error;
-  }
-
-  /** Refuses a malformed call in a function, and ignores it in a script, because earlier releases accepted it there. */
-  #malformed(l: LuaState, error: string): number {
-    return this.#isValkey ? this.#raise(l, error) : 0;
   }
 
   #replyTable(l: LuaState, replyOf: (text: string) => Reply): number {
@@ -247,11 +234,10 @@ export class RedisLibrary {
   #log(l: LuaState): number {
     const lua = this.#lua;
     const count = lua.top(l);
-    if (count < 2) return this.#malformed(l, 'ERR server.log() requires two arguments or more.');
-    if (lua.exports.lua_isnumber(l, 1) === 0)
-      return this.#malformed(l, 'ERR First argument must be a number (log level).');
+    if (count < 2) return this.#raise(l, 'ERR redis.log() requires two arguments or more.');
+    if (lua.exports.lua_isnumber(l, 1) === 0) return this.#raise(l, 'ERR First argument must be a number (log level).');
     const level = Math.trunc(lua.exports.lua_tonumber(l, 1));
-    if (!(level >= 0 && level <= 3)) return this.#malformed(l, 'ERR Invalid log level.');
+    if (!(level >= 0 && level <= 3)) return this.#raise(l, 'ERR Invalid log level.');
     lua.charge(LOG_STEPS);
     let message = '';
     for (let index = 2; index <= count && message.length < LOG_BYTES_MAX; index++) {

@@ -31,7 +31,6 @@ export class ScriptRuntime extends Interpreter<CompiledScript> {
     super(module, log, {
       compiledBytesMax: COMPILED_BYTES_MAX,
       retainedBytesMax: RETAINED_BYTES_MAX,
-      runsFunctions: false,
     });
     const { lua } = this;
     this.#names = {

@@ -1,8 +1,8 @@
 /**
  * Keeps scripts that share one Lua state apart. Every table that outlives a script (the globals, the libraries, their
  * metatables) is reachable only through an empty proxy that refuses writes, so a script can leave nothing behind but
- * garbage. The functions that bypass metatables are wrapped: they reach the table behind a proxy, and a write taints
- * the state.
+ * garbage. The functions that bypass metatables are wrapped: a read reaches the table behind a proxy, and a write is
+ * refused.
  */
 import { Buffer } from 'node:buffer';
 import { InvariantViolation } from '../base/assert.js';
@@ -119,23 +119,17 @@ export class Sandbox {
   readonly #lua: FueledLua;
   /** Registry references of the tables behind the proxies, by the address of the proxy. */
   readonly #behind = new Map<Address, number>();
-  readonly #keepsState: boolean;
   /** The registry reference of the prelude's `defineLoading` and, once that has run, of the switch that it returns. */
   #loading = 0;
 
-  /**
-   * Seals the libraries that are defined by now. Leaves the error handler and the table of globals on the stack. With
-   * `keepsState`, raw writes to globals and libraries are refused as in Redis, since undoing them would reset all upvalues.
-   */
-  constructor(lua: FueledLua, keepsState: boolean) {
+  /** Seals the libraries that are defined by now. Leaves the error handler and the table of globals on the stack. */
+  constructor(lua: FueledLua) {
     this.#lua = lua;
-    this.#keepsState = keepsState;
     this.#guardWrites();
     this.#forwardReads();
     this.#boundPatterns();
     lua.wrap('_G', 'collectgarbage', (original) => (l) => {
-      const action = lua.textAt(l, 1);
-      this.isTainted ||= keepsState ? COLLECTOR_SETTINGS.test(action) : action !== 'count';
+      this.isTainted ||= COLLECTOR_SETTINGS.test(lua.textAt(l, 1));
       return original(l);
     });
     this.#runPrelude();
@@ -185,35 +179,26 @@ export class Sandbox {
     return this.#lua.typeAt(l, 1) === TYPE.table ? this.#behind.get(this.#lua.addressAt(l, 1)) : undefined;
   }
 
-  /**
-   * Redis refuses raw writes to the globals and libraries; earlier releases accepted them in scripts, so they last
-   * until the script ends. `table.remove` and `table.sort` need no guard: they write nothing to an empty table.
-   */
+  /** Refuses raw writes to the globals and libraries. `table.remove` and `table.sort` write nothing to an empty table. */
   #guardWrites(): void {
-    const lua = this.#lua;
-    lua.wrap('_G', 'setmetatable', (original) => (l) => {
-      if (this.#referenceBehind(l) !== undefined) throw new LuaError(READ_ONLY, false);
-      return original(l);
-    });
     for (const [library, name] of [
+      ['_G', 'setmetatable'],
       ['_G', 'rawset'],
       ['table', 'insert'],
     ] as const) {
-      lua.wrap(library, name, (original) => (l) => {
-        if (this.#keepsState && this.#referenceBehind(l) !== undefined) throw new LuaError(READ_ONLY, false);
-        if (this.#unwrap(l)) this.isTainted = true;
+      this.#lua.wrap(library, name, (original) => (l) => {
+        if (this.#referenceBehind(l) !== undefined) throw new LuaError(READ_ONLY, false);
         return original(l);
       });
     }
   }
 
-  /** Replaces a proxy in the first argument with the table behind it. Returns false if the argument is no proxy. */
-  #unwrap(l: LuaState): boolean {
+  /** Replaces a proxy in the first argument with the table behind it. */
+  #unwrap(l: LuaState): void {
     const reference = this.#referenceBehind(l);
-    if (reference === undefined) return false;
+    if (reference === undefined) return;
     this.#lua.exports.lua_rawgeti(l, REGISTRY, reference);
     this.#lua.exports.lua_replace(l, 1);
-    return true;
   }
 
   /** Makes raw reads and iteration see through proxies, without handing the table behind one to the script. */

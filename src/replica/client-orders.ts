@@ -6,7 +6,6 @@ import { Buffer } from 'node:buffer';
 import type { ReplicaId } from '../base/brand.js';
 import type { Clock } from '../base/clock.js';
 import { toKvorumError } from '../base/errors/error.js';
-import { PEER_CAPABILITY, peerLacks, peerSupports, type PeerVersions } from '../base/releases.js';
 import type { Scheduler } from '../base/scheduler.js';
 import type { KeyString } from '../kv/types.js';
 import type { LoadMonitor } from './load/monitor.js';
@@ -113,7 +112,7 @@ export interface ClientPort {
 export interface Unconfirmed {
   readonly replica: ReplicaId;
   readonly why: string;
-  /** True if the replica takes no orders: it is not connected, shuts down, or runs an older version. */
+  /** True if the replica takes no orders: it is not connected, or shuts down. */
   readonly isAbsent: boolean;
 }
 
@@ -133,7 +132,7 @@ export interface ClientOrdersOptions {
   readonly settleRewind?: () => Promise<void> | undefined;
   /** Absent without peer links. */
   readonly peers?: {
-    readonly versions: PeerVersions;
+    isUp(peer: ReplicaId): boolean;
     ids(): readonly ReplicaId[];
     /** The peers that are connected, or may be so in a moment. */
     expected(): readonly ReplicaId[];
@@ -184,8 +183,7 @@ export class ClientOrders {
     const recalled = (this.#recalled = new Set<ReplicaId>());
     if (peers === undefined) return;
     for (const peer of peers.ids()) this.onPeerUp(peer);
-    const isDue = (peer: ReplicaId): boolean =>
-      !recalled.has(peer) && !peerLacks(peers.versions, peer, PEER_CAPABILITY.clientOrders);
+    const isDue = (peer: ReplicaId): boolean => !recalled.has(peer);
     const untilMs = clock.monotonicMs() + RECALL_MS_MAX;
     while (peers.expected().some(isDue) && clock.monotonicMs() < untilMs)
       await new Promise<void>((resolve) => scheduler.after(POLL_MS, resolve));
@@ -206,7 +204,7 @@ export class ClientOrders {
     if (peers === undefined || this.#recalled === null) return;
     this.#recalls.set(peer, recall);
     const isLatest = (): boolean => this.#recalls.get(peer) === recall;
-    while (isLatest() && peerSupports(peers.versions, peer, PEER_CAPABILITY.clientOrders)) {
+    while (isLatest() && peers.isUp(peer)) {
       const askedMs = clock.monotonicMs();
       const answer = await peers.ask(peer, Buffer.from(JSON.stringify(recall)), RECALL_MS_MAX);
       if (typeof answer !== 'string') {
@@ -238,7 +236,7 @@ export class ClientOrders {
       results: answers.flatMap((answer) => (typeof answer === 'string' ? [] : answer)),
       unconfirmed: ids.flatMap((replica, at) => {
         const why = answers[at];
-        return typeof why === 'string' ? { replica, why, isAbsent: [DOWN, STOPPING, OLDER].includes(why) } : [];
+        return typeof why === 'string' ? { replica, why, isAbsent: [DOWN, STOPPING].includes(why) } : [];
       }),
     };
   }
@@ -286,21 +284,17 @@ export class ClientOrders {
   /** Resolves to the results of the order at one peer, or to the reason why there are none. */
   async ask(to: ReplicaId, order: Order | WaiterOrder): Promise<readonly string[] | string> {
     const { peers, timeoutMs } = this.#options;
-    if (peers === undefined) return DOWN;
-    if (peerLacks(peers.versions, to, PEER_CAPABILITY.clientOrders)) return OLDER;
-    const isUp = (): boolean => peerSupports(peers.versions, to, PEER_CAPABILITY.clientOrders);
-    if (!isUp()) return DOWN;
+    if (peers?.isUp(to) !== true) return DOWN;
     if (peers.isStopping(to)) return STOPPING;
     const waitMs = order.kind === 'sample' ? order.ms + REPORT_MS_MAX : 2 * timeoutMs;
     const answer = await peers.ask(to, Buffer.from(JSON.stringify(order)), waitMs);
     if (typeof answer !== 'string') return parse(answer) as readonly string[];
-    return isUp() ? answer : DOWN;
+    return peers.isUp(to) ? answer : DOWN;
   }
 }
 
 const DOWN = 'it is not connected';
 const STOPPING = 'it is shutting down';
-const OLDER = 'it runs an older version';
 
 function parse({ buffer, byteOffset, length }: Uint8Array): unknown {
   return JSON.parse(Buffer.from(buffer, byteOffset, length).toString());

@@ -39,8 +39,6 @@ export function parseEventStream(stream: string): { readonly group: GroupId; rea
 export interface EventOutlet {
   /** False if no client of any replica can hear the group's events, so that nothing need be reported. */
   wants(group: GroupId): boolean;
-  /** True if a connected peer sends no events as a leader. */
-  readonly hasOlderPeer: boolean;
   /** Encodes the events of the configured classes, in pieces that begin at `ordinal`. Returns the next ordinal. */
   encode(group: GroupId, events: Iterable<KeyNotice>, ordinal: number, onPiece: (piece: EventPiece) => void): number;
   /** Publishes what a leaderless member has applied: here, and if it `isSender`, at the replicas without the group. */

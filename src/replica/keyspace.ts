@@ -292,7 +292,7 @@ export type Marks = ReadonlyMap<number, Seen>;
 
 /** A position in a keyspace. Session tokens, watch ids and listings all carry one, and only `locate` interprets it. */
 export interface Position {
-  /** The history of the position; null if it was issued before peer protocol 7, and then taken as the current one. */
+  /** The history of the position; null for the current one, as with the bare revisions from which a watch may begin. */
   readonly history: History | null;
   /** The number of partitions that the marks refer to; null for the keyspace's original layout. */
   readonly partitions: number | null;

@@ -5,7 +5,7 @@ import { Budget, UNLIMITED, WORK } from '../commands/budget.js';
 import { StagedTransaction, type KeysBelow } from '../commands/transaction.js';
 import { asksForPrevious } from '../kv/command-decoder.js';
 import { integerBytes, isInt64 } from '../kv/integer.js';
-import { writesLock } from '../kv/locks.js';
+import { resemblesLease } from '../kv/locks.js';
 import { integerIn, LARGE_VALUE_BYTES, loaded, pagedItem, PagedString } from '../kv/paged-string.js';
 import type { Condition, Item, Operation, OperationResult, OperationStatus, ValueRef } from '../kv/types.js';
 
@@ -75,7 +75,7 @@ function isFailure(status: OperationStatus): boolean {
   return FAILED.has(status);
 }
 
-type GroupState = Pick<KeysBelow, 'isImporting' | 'leadMs' | 'marksLocks' | 'useDowntime' | 'useTime'>;
+type GroupState = Pick<KeysBelow, 'guessesLocks' | 'isImporting' | 'leadMs' | 'marksLocks' | 'useDowntime' | 'useTime'>;
 
 /** Evaluates `operation` on the key's current item. `revision` is the command's revision if it succeeds. */
 function evaluate(operation: Operation, current: Item | null, revision: Revision, state: GroupState): Outcome {
@@ -144,8 +144,8 @@ function put(operation: Put, current: Item | null, revision: Revision, state: Gr
   const outcome = write(current, whole(operation.value), revision, null, expiresAtMs);
   const isOver = expiresAtMs !== undefined && expiresAtMs <= state.useTime() && state.isImporting !== true;
   if (isOver) return { ...outcome, next: null };
-  const isLock = expiresAtMs !== undefined && state.marksLocks === true && writesLock(operation);
-  if (!isLock) return outcome;
+  const isLock = operation.isLock === true || (state.guessesLocks === true && resemblesLease(operation));
+  if (!isLock || expiresAtMs === undefined || state.marksLocks !== true) return outcome;
   const downtimeMs = operation.lease === 'registered' ? state.useDowntime?.() : undefined;
   return { ...outcome, next: { ...(outcome.next as Item), isLock, ...(downtimeMs !== undefined && { downtimeMs }) } };
 }

@@ -14,7 +14,7 @@ export {
   INLINE_PAYLOAD_BYTES,
   type EncodedFrames,
 } from './encode.js';
-export { isSupportedIn, type WireEnvelope } from './envelope.js';
+export type { WireEnvelope } from './envelope.js';
 export { encodeStatements } from './addresses.js';
 export { encodeFormation, type WireFormation } from './formation.js';
 export { WireError, type WireErrorReason } from './wire-error.js';

@@ -1,5 +1,4 @@
 import type { GroupId } from '../base/brand.js';
-import { PEER_CAPABILITY } from '../base/releases.js';
 import type { EntryKind } from '../engines/entry.js';
 import type { EngineMessage } from '../engines/messages.js';
 import type { ForwardProposalResponse } from '../engines/raft/messages.js';
@@ -62,11 +61,6 @@ export function isFrequentName(name: MessageName): name is FrequentName {
 
 export function isFrequent(message: EngineMessage): message is FrequentMessage {
   return frequent.has(message.type);
-}
-
-/** True when a peer that speaks `version` understands the message: an unknown one would cost the connection. */
-export function isSupportedIn(version: number, { message }: WireEnvelope): boolean {
-  return version >= PEER_CAPABILITY.numberClaims || message.type !== 'numberClaims';
 }
 
 /** EntryKind of peer.proto; 0 is never sent. */

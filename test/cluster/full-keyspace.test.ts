@@ -84,11 +84,16 @@ t.test('a raised bound takes writes again', async (t) => {
 
 t.test('a full keyspace renews a held lock, and grants no new one', async (t) => {
   using client = connect({ node: cluster.url('n1'), keyspace: 'capped' });
-  const lease = 'election:{job}:0123456789_-';
-  const [{ revision }, other] = [await client.put(lease, 'me', { ttlMs: 600_000 }), await client.put('other', 'v')];
+  const lease = (condition: Record<string, string>): Promise<Response> =>
+    fetch(`${cluster.url('n1')}/keyspaces/capped/kv/held?ttl_ms=600000`, {
+      method: 'PUT',
+      headers: { ...condition, 'x-kvorum-lock': 'true' },
+      body: 'me',
+    });
+  const [taken, other] = [await lease({ 'if-none-match': '*' }), await client.put('other', 'v')];
   await cluster.client('n1').setMaxBytes('capped', 400);
   await untilAllAnswer(/^-OOM/);
-  await t.resolves(client.put(lease, 'me', { ttlMs: 600_000, ifRevision: revision }));
+  t.equal((await lease({ 'if-match': taken.headers.get('etag') ?? '' })).status, 200);
   const full = { code: /^keyspace_full$/ };
   await t.rejects(client.put('other', 'longer', { ifRevision: other.revision }), full);
   await t.rejects(client.lock('second'), full);

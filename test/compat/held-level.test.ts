@@ -14,8 +14,8 @@ import { headersOf, missingAt, type ClusterFacts } from './pinned/killed-cluster
 
 t.setTimeout(600_000);
 
-/** The killed cluster of 0.3, at feature level 2. */
-const RECORDING = { name: '01c1362b', level: 2 } as const;
+/** The killed cluster of 0.3. The last release opens it at its own lowest level, which is one below that of this build. */
+const RECORDING = { name: '01c1362b', level: LOWEST_LEVEL - 1 } as const;
 
 t.test('the first upgraded replica takes its peers to the lowest level, and no write is lost', async (t) => {
   const folder = testDirectory(t);

@@ -12,7 +12,6 @@ import { METRICS } from '../../src/observe/catalogue.js';
 import { TestCluster } from '../cluster/test-cluster.js';
 import { retryUntil } from '../fixtures/until.js';
 import { digestsOf } from './digests.js';
-import { userWith } from '../fixtures/users.js';
 import { buildReleased, CURRENT_CLI, LAST_RELEASE, releasedCli } from './build.js';
 import { checkpointFiles, EVERY_ENGINE, KEYSPACES, PATIENCE_MS, restart, SETTINGS } from './hosts.js';
 import { holdsAll, Load } from './load.js';
@@ -56,23 +55,12 @@ testRelease('metrics keep their names, types and labels', async (t, from) => {
   }
 });
 
-/** The defaults that have changed: the settings whose upgrade step is in the changelog of 0.10. */
-const CHANGED: Readonly<Record<string, boolean>> = {
-  'api.redisStandalone': true,
-  'keyspaces.*.boundScripts': true,
-  'repair.auto': true,
-};
-
 testRelease('options keep their names, units and defaults', async (t, from) => {
   const before = (await load(from, 'config/options.js'))['OPTIONS'] as typeof OPTIONS;
   for (const option of before) {
     const now = OPTIONS.find(({ path, scope }) => path === option.path && scope === option.scope);
     const { kind, unit } = option as { kind?: string; unit?: string };
-    t.hasStrict(
-      now,
-      { ...(kind && { kind }), ...(unit && { unit }), default: CHANGED[option.path] ?? option.default },
-      option.path,
-    );
+    t.hasStrict(now, { ...(kind && { kind }), ...(unit && { unit }), default: option.default }, option.path);
   }
 });
 
@@ -84,14 +72,7 @@ testRelease('topology files are read as before', async (t, from) => {
   );
   for (const file of files.filter((path) => path.endsWith('.yaml') && existsSync(path))) {
     const { topology } = before.loadTopology({ file });
-    const changed = {
-      api: { ...topology.api, redisStandalone: true },
-      repair: { ...topology.repair, auto: true },
-      keyspaces: topology.keyspaces.map((keyspace) =>
-        keyspace.engine === 'semisync' && keyspace.reads === 'leader' ? { ...keyspace, reads: 'strong' } : keyspace,
-      ),
-    };
-    t.hasStrict(kvorum.loadTopology({ file }).topology, { ...topology, ...changed }, file.slice(configs.length));
+    t.hasStrict(kvorum.loadTopology({ file }).topology, topology, file.slice(configs.length));
   }
 });
 
@@ -102,31 +83,20 @@ function flagsOf(cli: string): ReadonlyMap<string, readonly string[]> {
   return new Map(JSON.parse(flags) as [string, string[]][]);
 }
 
-const ON_BY_DEFAULT = ['--api-redis-standalone', '--repair-auto'];
-/** The flags whose removal is in the changelog of 0.10. */
-const REMOVED: Readonly<Record<string, readonly string[]>> = {
-  'member add': ['--keyspace'],
-  'member promote': ['--keyspace'],
-  'member remove': ['--keyspace'],
-};
-
 testRelease('commands keep their flags', async (t, from) => {
   const now = flagsOf(CURRENT_CLI);
   const before = flagsOf(from.cli);
   t.ok(before.size > 20, `${before.size} commands`);
   for (const [command, flags] of before) {
-    // The help shows only the negation of an option that is on by default. `config check` below takes such flags.
-    const isListed = (flag: string): boolean => now.get(command)?.includes(flag) === true;
-    const missing = flags.filter(
-      (flag) => !isListed(flag) && !(ON_BY_DEFAULT.includes(flag) && isListed(`--no-${flag.slice(2)}`)),
-    );
-    t.strictSame(missing, REMOVED[command] ?? [], `kvorum ${command}`);
+    const missing = flags.filter((flag) => now.get(command)?.includes(flag) !== true);
+    t.strictSame(missing, [], `kvorum ${command}`);
   }
-  const check = [CURRENT_CLI, 'config', 'check', join(from.folder, 'configs/local.yaml'), ...ON_BY_DEFAULT];
-  t.doesNotThrow(() => execFileSync(process.execPath, check, { stdio: 'pipe' }));
 });
 
 type Paths = Readonly<Record<string, Readonly<Record<string, unknown>>>>;
+
+/** The routes whose removal is in the changelog. */
+const REMOVED_ROUTES: Readonly<Record<string, readonly string[]>> = { '/admin/backup/collections': ['get'] };
 
 async function pathsOf(url: string): Promise<Paths> {
   const { paths } = (await (await fetch(`${url}/openapi.json`)).json()) as { paths: Paths };
@@ -167,7 +137,7 @@ testRelease('data directories of the released version open whole, after kill -9'
   for (const [path, methods] of Object.entries(paths)) {
     t.strictSame(
       Object.keys(methods).filter((method) => !(method in (now[path] ?? {}))),
-      [],
+      REMOVED_ROUTES[path] ?? [],
       `routes of ${path}`,
     );
   }
@@ -244,10 +214,6 @@ testRelease('a cluster is upgraded replica by replica while it takes writes', as
     await load.until(load.least + WRITES / 10);
     await honoursSessions(t, cluster, sessions);
     await honoursSessions(t, cluster, await sessionsAt(cluster.url(id)));
-    if (id !== 'n1') continue;
-    const users = [userWith('root', { role: 'admin' }), userWith('archiver', { role: 'backup' })];
-    const { body } = await cluster.ask(id, 'POST', '/admin/restore/users', { users, tokens: [] });
-    t.hasStrict(body, { code: 'unsupported_operation' }, 'an older replica would take the role backup for write');
   }
   await load.stop();
   for (const keyspace of KEYSPACES) {

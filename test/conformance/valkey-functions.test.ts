@@ -5,6 +5,7 @@ import { effort, FIRST_SEED } from '../fixtures/effort.js';
 import { Nodes } from '../fixtures/nodes.js';
 import { startReferenceRedis, startValkeyServer } from '../fixtures/redis-server.js';
 import { encodeRequest, RawClient, replyEnd } from '../fixtures/resp-wire.js';
+import { inRedisWording } from './valkey-errors.js';
 
 const nodes = await Nodes.create(t, {}, ['n1']);
 await nodes.start('n1');
@@ -45,7 +46,9 @@ async function differences(commands: readonly Words[]): Promise<readonly object[
     }),
   );
   return all.flatMap((words, at) =>
-    words[0] === 'HELLO' || mine[at] === theirs[at] ? [] : { words, ours: mine[at], valkey: theirs[at] },
+    words[0] === 'HELLO' || mine[at] === inRedisWording(theirs[at] ?? '')
+      ? []
+      : { words, ours: mine[at], valkey: theirs[at] },
   );
 }
 

@@ -3,7 +3,6 @@ import type { Revision } from '../../base/brand.js';
 import { LIMITS } from '../../base/limits.js';
 import type { Share } from '../../base/shares.js';
 import type { CallRequest, Guard, KeyString, KvReader } from '../../kv/types.js';
-import type { ChangeFeed } from '../../replica/change-feed.js';
 import type { Keyspace } from '../../replica/router.js';
 import { MergedReader } from '../../replica/routing/partitioned/merged-reader.js';
 import { heapOfRequest, tooMuchHeap } from './argument-heap.js';
@@ -13,7 +12,7 @@ import { QueuedArguments } from './queued-arguments.js';
 import { overShare, Refusal, tooLarge } from './replies.js';
 import type { ReplyWriter } from './reply-writer.js';
 import { Request } from './request.js';
-import { feedOf, type Observation, type WatchedKeys, type Watcher } from './watched-keys.js';
+import type { Observation, WatchedKeys, Watcher } from './watched-keys.js';
 import { storableKeys } from '../../commands/table.js';
 
 /** A queued command: a call for the state machine, or a server command that this replica runs. */
@@ -225,7 +224,6 @@ interface WatchContext {
 interface AbsentKey {
   /** The revision of its partition at the WATCH. */
   readonly revision: Revision;
-  readonly feed: ChangeFeed | undefined;
   readonly observation: Observation;
 }
 
@@ -260,18 +258,6 @@ export class Watches implements Watcher {
     return this.#isTouched;
   }
 
-  /** True if a watched key was absent. */
-  get hasAbsent(): boolean {
-    return this.#absent.size > 0;
-  }
-
-  /** True if this replica has held the partitions of the absent keys since their WATCH. */
-  get isObservedHere(): boolean {
-    const keyspace = this.#keyspace;
-    if (keyspace === null || keyspace.unwritten !== undefined) return true;
-    return [...this.#absent].every(([key, { feed }]) => feed !== undefined && feed === feedOf(keyspace, key));
-  }
-
   touch(): void {
     this.#isTouched = true;
   }
@@ -299,7 +285,7 @@ export class Watches implements Watcher {
       if (revision !== undefined) continue;
       const part = reader instanceof MergedReader ? reader.parts.get(keyspace.partitions?.of(key) ?? 0) : reader;
       const observation = watched.watch(keyspace, key, this);
-      this.#absent.set(key, { revision: (part?.revision ?? 0) as Revision, feed: feedOf(keyspace, key), observation });
+      this.#absent.set(key, { revision: (part?.revision ?? 0) as Revision, observation });
     }
     return null;
   }

@@ -106,6 +106,6 @@ export class WatchedKeys {
 }
 
 /** The change feed of a key's partition; undefined if that is on other replicas. */
-export function feedOf({ feed, partitions }: Keyspace, key: KeyString): ChangeFeed | undefined {
+function feedOf({ feed, partitions }: Keyspace, key: KeyString): ChangeFeed | undefined {
   return partitions === undefined ? feed : partitions.groups[partitions.of(key)]?.feed;
 }

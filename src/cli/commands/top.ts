@@ -1,5 +1,5 @@
 import { InvalidArgumentError, Option, type Command } from 'commander';
-import { KvorumError, toKvorumError } from '../../base/errors/error.js';
+import { toKvorumError } from '../../base/errors/error.js';
 import {
   CAUSE_NAMES,
   clientText,
@@ -70,16 +70,10 @@ export function topCommand(): Command {
     .action(async (flags: TopFlags, command: Command) => {
       if (flags.seconds === undefined && process.stdout.isTTY && !wantsJson(command)) await refresh(command, flags);
       const { by, limit = ROWS, seconds = SECONDS, timeout = WAIT_MS } = flags;
-      const view = await clientOf(command).top({ by, limit, seconds, timeoutMs: timeout }).catch(explainOlderReplica);
+      const view = await clientOf(command).top({ by, limit, seconds, timeoutMs: timeout });
       if (wantsJson(command)) printJson(view);
       else process.stdout.write(`${formatLoad(view, by)}\n`);
     });
-}
-
-function explainOlderReplica(error: unknown): never {
-  if (toKvorumError(error).code !== 'route_not_found') throw error;
-  const detail = 'This replica is older than 0.10, and cannot count its load. Name an upgraded one with --node';
-  throw new KvorumError('unsupported_operation', detail, { cause: error });
 }
 
 /** Draws sample after sample. Once one has succeeded, an outage is shown and outlasted, since `top` is for incidents. */
@@ -91,9 +85,7 @@ async function refresh(command: Command, { by, limit, timeout = WAIT_MS }: TopFl
     const fitting = Math.floor((stdout.rows - SCREEN.otherLines) / SCREEN.tables);
     try {
       const rows = limit ?? Math.min(ROWS, Math.max(1, fitting));
-      const view = await client
-        .top({ by, limit: rows, seconds: SECONDS, timeoutMs: timeout })
-        .catch(explainOlderReplica);
+      const view = await client.top({ by, limit: rows, seconds: SECONDS, timeoutMs: timeout });
       stdout.write(`${CLEAR_SCREEN}${formatLoad(view, by, stdout.columns || Infinity)}\n`);
     } catch (error) {
       const { message, spec } = toKvorumError(error);

@@ -40,8 +40,6 @@ export class EffectRecorder {
   readonly effects: EffectList;
   /** False at feature level 4, where generation 0 is always open and a creation clears it. */
   readonly hasGenerations: boolean;
-  /** Whether all members know assignments with a comparison. */
-  readonly hasComparisons: boolean;
   readonly #state: MergedState;
   readonly #reader: GroupReader;
   readonly #origin: OriginId;
@@ -56,13 +54,12 @@ export class EffectRecorder {
     state: MergedState,
     reader: GroupReader,
     origin: OriginId,
-    { hasComparisons, hasGenerations }: Pick<EffectRecorder, 'hasComparisons' | 'hasGenerations'>,
+    hasGenerations: boolean,
     closedTo: () => number,
   ) {
     this.#closedTo = closedTo;
     this.effects = new EffectList(state, origin);
     this.hasGenerations = hasGenerations;
-    this.hasComparisons = hasComparisons;
     this.#state = state;
     this.#reader = reader;
     this.#origin = origin;

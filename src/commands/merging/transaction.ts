@@ -6,7 +6,6 @@ import { Hash } from '../../kv/collections/hash.js';
 import { MemberSet } from '../../kv/collections/set.js';
 import { SortedSet } from '../../kv/collections/sorted-set.js';
 import { CommandAborted } from '../../kv/containment.js';
-import { COMPARISONS_LEVEL } from '../../kv/feature-level.js';
 import type { Sketch } from '../../kv/hyperloglog.js';
 import { elementValue } from '../../kv/merged/collection.js';
 import { NO_BYTES, valueOfScore } from '../../kv/merged/fields.js';
@@ -50,9 +49,6 @@ export class RecordingTransaction extends StagedTransaction {
     const what = orderedPartOf(name, args);
     if (what !== null) this.#refuse(what);
     this.#intent = intentOf(name, args);
-    if (comparisonOf(this.#intent) === undefined || this.#recorder.hasComparisons) return;
-    this.refusal ??= `ZADD with GT or LT merges from feature level ${COMPARISONS_LEVEL}, once all replicas are upgraded and connected`;
-    throw new CommandAborted(`ERR ${this.refusal}`);
   }
 
   override notify(event: KeyEvent, key: KeyString): void {

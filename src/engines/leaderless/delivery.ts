@@ -91,7 +91,7 @@ function acceptNext(state: LeaderlessState, here: TrackedOrigin): boolean {
   const missing = state.policy.waitsFor(batch, (origin) => acceptedOf(state, origin));
   waitFor(state, here, missing);
   if (missing !== null) return false;
-  const wasLate = here.late?.seq === batch.seq;
+  const wasLate = here.lateSeq === batch.seq;
   if (!admissible(state, here, batch)) {
     buffer.refuse(batch.seq);
     // A peer that keeps pushing a late batch must not postpone the full sync that fetches it.
@@ -110,7 +110,7 @@ function admissible(state: LeaderlessState, here: TrackedOrigin, batch: OriginBa
   // A batch at or below the tombstone collection point would resurrect deleted keys (rule G6).
   const isFaulty = here.log.faultOf(batch) !== null;
   if (isFaulty || batch.counter <= state.collecting) {
-    if (!isFaulty && here.late?.seq !== batch.seq) here.late = { seq: batch.seq, syncs: 0 };
+    if (!isFaulty) here.lateSeq = batch.seq;
     state.counters.rejectedBatches++;
     here.salvaged = null;
     return false;

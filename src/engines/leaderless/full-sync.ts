@@ -11,12 +11,9 @@ import { positionOf } from './vector.js';
 /** Cap on the exponential backoff after failed full syncs from one peer, in gossip intervals. */
 const BACKOFF_ROUNDS_MAX = 32;
 
-/** Cap on the backoff between the full syncs for one late batch, in gossip intervals. */
-const LATE_ROUNDS_MAX = 1024;
-
 /** True if the origin's next batch lies below the collection point, so that only a full sync can bring its writes. */
-export function isNextLate({ late, log }: TrackedOrigin): boolean {
-  return late !== null && late.seq > log.accepted;
+export function isNextLate({ lateSeq, log }: TrackedOrigin): boolean {
+  return lateSeq > log.accepted;
 }
 
 /** Starts a full sync from one of `holders`, whose logs cannot supply the missing batches of this origin. */
@@ -95,19 +92,10 @@ export function onFullSynced(
   state.stable = Math.max(state.stable, event.collectedTo);
   state.counters.fullSyncsDone++;
   state.syncWhole = false;
-  backOffLateOrigins(state);
   end(state);
   for (const peer of state.peers.values()) {
     peer.syncFailures = 0;
     if (peer.up) peer.wantDigest(true);
-  }
-}
-
-/** A sender of 0.6 or older sends its last checkpoint again and again, although that checkpoint predates the late batch. */
-function backOffLateOrigins({ options, origins, tick }: LeaderlessState): void {
-  for (const here of origins.values()) {
-    if (here.late === null || !isNextLate(here)) continue;
-    here.refusedUntilTick = tick + options.gossipTicks * Math.min(2 ** here.late.syncs++, LATE_ROUNDS_MAX);
   }
 }
 

@@ -45,12 +45,6 @@ export function onPeerUp(state: LeaderlessState, id: ReplicaId): void {
   // A full sync may have failed for lack of a link, so its backoff is reset.
   peer.syncFailures = 0;
   state.syncFailedTick = null;
-  // The peer may have been upgraded, and then writes the checkpoint that a late batch needs.
-  for (const here of state.origins.values()) {
-    if (here.late === null) continue;
-    here.late.syncs = 0;
-    here.refusedUntilTick = 0;
-  }
   state.pullsDirty = true;
   peer.detector.pause(state.tick);
   // Exchange digests now, so that batches missed during the outage need not wait for the next write.

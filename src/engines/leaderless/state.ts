@@ -31,8 +31,8 @@ export interface TrackedOrigin {
   pendingWatermarks: { readonly seq: number; readonly counter: number }[];
   /** Tick before which a refused batch of this origin is not pulled again. */
   refusedUntilTick: number;
-  /** The last batch that was refused for lying below the collection point, and the full syncs that have lacked it. */
-  late: { readonly seq: number; syncs: number } | null;
+  /** The last batch that was refused for lying below the collection point; 0 if none. */
+  lateSeq: number;
   /** The dependency that the origin's next batch waits for, or null. */
   waitsFor: Dot | null;
   /** Tick since which a peer is known to have more batches of this origin; null if none has. */
@@ -241,7 +241,7 @@ export function addOrigin(state: LeaderlessState, log: OriginLog): TrackedOrigin
     watermark: 0,
     pendingWatermarks: [],
     refusedUntilTick: 0,
-    late: null,
+    lateSeq: 0,
     waitsFor: null,
     lacksSinceTick: null,
     fromRemoteRegion: false,

@@ -1,5 +1,4 @@
 import { parseGroupId, type GroupId, type ReplicaId } from '../../base/brand.js';
-import { PEER_CAPABILITY, peerSupports } from '../../base/releases.js';
 import type { Scheduler } from '../../base/scheduler.js';
 import { NO_LIBRARIES } from '../../commands/libraries.js';
 import { mergingIn } from '../../config/conflicts.js';
@@ -152,8 +151,7 @@ export class ControlPlane {
       ...options,
       hasSystemGroup: options.hasSystemGroup === true,
       clock: loop.clock,
-      peers: () =>
-        this.cluster.ids.filter((id) => id !== self && peerSupports(this.transport, id, PEER_CAPABILITY.numberClaims)),
+      peers: () => this.cluster.ids.filter((id) => id !== self && this.transport.isUp(id)),
       send: (claims) => loop.send(NUMBERS_GROUP, claims),
     });
   }
@@ -235,7 +233,6 @@ export class ControlPlane {
       ...this.#options,
       system,
       firstKeyspace: this.#firstKeyspace,
-      level: () => this.level.current,
       isRebuilding: () => this.repair.isRebuilding(SYSTEM_GROUP),
       send: (message) => this.#loop.send(SYSTEM_GROUP, message),
     });

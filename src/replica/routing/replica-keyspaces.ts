@@ -2,7 +2,6 @@ import { randomUUID } from 'node:crypto';
 import type { ReplicaId } from '../../base/brand.js';
 import { systemClock, type Clock } from '../../base/clock.js';
 import { KvorumError } from '../../base/errors/error.js';
-import { PEER_CAPABILITY, peerLacks } from '../../base/releases.js';
 import { systemScheduler, type Scheduler } from '../../base/scheduler.js';
 import { NO_LIBRARIES } from '../../commands/libraries.js';
 import { plainRuleOf } from '../../config/conflicts.js';
@@ -33,7 +32,7 @@ export interface ReplicaKeyspacesOptions {
   readonly topology: Topology;
   readonly replica: ReplicaView;
   readonly storage: Pick<Storage, 'formation'>;
-  readonly transport: Pick<Transport, 'isUp' | 'versionOf'>;
+  readonly transport: Pick<Transport, 'isUp'>;
   /** The replicas of the topology. */
   readonly replicas: readonly ReplicaInfo[];
   readonly clock?: Clock;
@@ -146,8 +145,6 @@ export class ReplicaKeyspaces {
   #followSystem(group: SystemGroup, store: Keyspace, forwarder: Forwarder): SystemControl {
     const { clock, mintClientId, replica, scheduler, topology, transport } = this.#options;
     const isUp = (id: ReplicaId): boolean => transport.isUp(id);
-    const older = (): readonly ReplicaId[] =>
-      replica.cluster.ids.filter((id) => peerLacks(transport, id, PEER_CAPABILITY.revisionFloors));
     const barrier = new MetadataBarrier({
       topology,
       replica,
@@ -170,14 +167,13 @@ export class ReplicaKeyspaces {
       keyspace: (name) => this.keyspace(name),
       knownRevision: (name) => knownRevisionOf(this.keyspace(name)),
       isUp,
-      older,
       ...(clock && { clock }),
       ...(scheduler && { scheduler }),
       ...(mintClientId && { mintClientId }),
     });
     // A cluster that gets its system group late keeps the history id that it had without one.
     const mint = (): string => replica.admission.history.id ?? identityFrom((mintClientId ?? randomUUID)());
-    const identity = new IdentityProposer(group.member, mint, () => older().length === 0);
+    const identity = new IdentityProposer(group.member, mint);
     control.bounds.follow();
     group.onApplied = () => {
       control.scripts.follow();

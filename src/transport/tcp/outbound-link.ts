@@ -12,7 +12,6 @@ import {
   type DecodedFrame,
   type EncodedFrames,
   type WireFormation,
-  isSupportedIn,
 } from '../../wire/codec.js';
 import {
   admissionText,
@@ -186,7 +185,6 @@ export class OutboundLink {
     }
     const queued = connection.stream.queuedBytes;
     if (queued >= this.context.queueBytesMax) return this.dropped(queued);
-    if (!envelopes.every((envelope) => isSupportedIn(this.version, envelope))) return this.sendSupported(envelopes);
     const encoded = this.encode(envelopes);
     if (encoded === null) return false;
     if (queued > 0 && queued + encoded.bytes > this.context.queueBytesMax) return this.dropped(queued);
@@ -518,14 +516,6 @@ export class OutboundLink {
       this.context.log.warn('peer_message_dropped', this.peer.id, 'message_too_large', { detail: error.message });
       return null;
     }
-  }
-
-  /** Sends to a peer of an older version only the messages that it knows. */
-  private sendSupported(envelopes: readonly Envelope[]): boolean {
-    const supported = envelopes.filter((envelope) => isSupportedIn(this.version, envelope));
-    this.counters.count('too_new');
-    this.context.log.warn('peer_message_dropped', this.peer.id, 'too_new', { version: this.version });
-    return supported.length === 0 ? false : this.send(supported);
   }
 
   private dropped(queuedBytes: number): false {

@@ -4,7 +4,6 @@ import { sampleCluster } from '../../../src/api/cluster-load.js';
 import { largestKeys } from '../../../src/api/http/operations/largest-keys.js';
 import { assertDefined } from '../../../src/base/assert.js';
 import { PHASE_NAMES, type LoadView, type Measure, type Phases } from '../../../src/base/load-view.js';
-import { RELEASE_0_9 } from '../../../src/base/releases.js';
 import { formatLoad } from '../../../src/cli/commands/top.js';
 import { heaviest, Table } from '../../../src/replica/load/tally.js';
 import { encodeRequest } from '../../fixtures/resp-wire.js';
@@ -283,15 +282,12 @@ for (const keyspace of [
   });
 }
 
-t.test('a replica that is down or older is named', async (t) => {
-  const cluster = await VirtualCluster.start(t, { setup: (id) => (id === 'n2' ? { release: RELEASE_0_9 } : {}) });
+t.test('a replica that is down is named', async (t) => {
+  const cluster = await VirtualCluster.start(t);
   await cluster.stop('n3');
   await cluster.sleep(1000);
   const view = await sampleCluster(cluster.node('n1').router, { by: 'time', limit: 1, seconds: 1 });
-  t.strictSame(view.unanswered, [
-    { replica: 'n2', reason: 'it runs an older version' },
-    { replica: 'n3', reason: 'it is not connected' },
-  ]);
+  t.strictSame(view.unanswered, [{ replica: 'n3', reason: 'it is not connected' }]);
 });
 
 t.test('keys stay text, and no secret is shown', async (t) => {

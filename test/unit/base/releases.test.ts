@@ -1,15 +1,6 @@
 import { readFileSync } from 'node:fs';
 import t from 'tap';
-import { replicaId } from '../../../src/base/brand.js';
-import {
-  PEER_CAPABILITY,
-  CURRENT_RELEASE,
-  peerLacks,
-  peerSupports,
-  PROTOCOL_VERSIONS,
-  RELEASES,
-  releaseOf,
-} from '../../../src/base/releases.js';
+import { CURRENT_RELEASE, PROTOCOL_VERSIONS, RELEASES, releaseOf } from '../../../src/base/releases.js';
 import { SUPPORTED_LEVEL } from '../../../src/state-machine/supported-level.js';
 import { VERSION } from '../../../src/version.js';
 import { RELEASES as TESTED_COMMITS } from '../../compat/build.js';
@@ -18,7 +9,7 @@ t.test('the table ends with this build, and the compatibility tests cover every 
   t.equal(RELEASES.at(-1), CURRENT_RELEASE);
   t.ok(VERSION.startsWith(`${CURRENT_RELEASE.name}.`));
   t.equal(CURRENT_RELEASE.level, SUPPORTED_LEVEL);
-  t.strictSame(PROTOCOL_VERSIONS, { min: 14, max: CURRENT_RELEASE.protocol });
+  t.strictSame(PROTOCOL_VERSIONS, { min: 15, max: CURRENT_RELEASE.protocol });
   t.strictSame(
     RELEASES.flatMap(({ commit }) => commit ?? []),
     TESTED_COMMITS,
@@ -46,17 +37,6 @@ t.test('no number falls from one release to the next', async (t) => {
       column,
     );
   }
-});
-
-t.test('a peer that is down neither supports nor lacks a capability', async (t) => {
-  const answers = (version: number): boolean[] =>
-    [peerSupports, peerLacks].map((ask) =>
-      ask({ versionOf: () => version }, replicaId('n2'), PEER_CAPABILITY.clientOrders),
-    );
-  t.strictSame(answers(0), [false, false]);
-  t.strictSame(answers(14), [false, true]);
-  t.strictSame(answers(15), [true, false]);
-  t.strictSame(answers(16), [true, false]);
 });
 
 t.test('a protocol version between two releases counts as the earlier one', async (t) => {

@@ -560,7 +560,6 @@ scenarioWith(true, 'registering again deletes nothing, however late the answer i
   a.failure = 'outcome_unknown';
   keyspace.expireIn('service', null);
   await once(first.lost, 'abort');
-  keyspace.time.at(20_000, () => (a.failure = 'unsupported_operation')); // A replica has just started.
   keyspace.time.at(30_000, () => (a.failure = null));
   const second = await register(a.context, 'service', '', {});
   await keyspace.sleep(30_000);

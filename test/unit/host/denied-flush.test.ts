@@ -1,9 +1,7 @@
 /** A user that is denied the flushes, and the audit lines of those who are not, at three replicas. */
 import t from 'tap';
 import { silentLogger } from '../../../src/base/logger.js';
-import { ACL_RULES_LEVEL } from '../../../src/kv/feature-level.js';
 import { Nodes } from '../../fixtures/nodes.js';
-import { until } from '../../fixtures/until.js';
 import { basic, PASSWORD } from '../../fixtures/users.js';
 
 const KEYSPACES = {
@@ -37,7 +35,6 @@ t.test('flushes', async (t) => {
     keyspace === 'feed' ? (nodes.node('n1').router.keyspace('feed')?.leader()?.id ?? 'n1') : 'n2';
   const audited = (): string[] =>
     lines.splice(0).map(({ action, keyspace, result, user }) => [user, action, keyspace, result].map(String).join(' '));
-  await until('the feature level', () => nodes.node('n2').router.featureLevel?.current === ACL_RULES_LEVEL);
 
   await t.test('each flush is audited once, also without users', async (t) => {
     await ask('n1', ['FUNCTION', 'LOAD', LIBRARY]);

@@ -1,10 +1,8 @@
 import t, { type Test } from 'tap';
 import { assertDefined } from '../../../src/base/assert.js';
-import { RELEASE_0_9 } from '../../../src/base/releases.js';
 import type { AnyMember } from '../../../src/replica/groups/any-member.js';
 import { partitionOf, ScriptClient, startScriptCluster } from '../../fixtures/script-clients.js';
 import type { ClusterOptions, VirtualCluster, VirtualNode } from '../../fixtures/virtual-cluster.js';
-import { connectTo, redisOf } from '../../fixtures/virtual-redis.js';
 
 type Cluster = VirtualCluster<AnyMember>;
 
@@ -145,31 +143,6 @@ t.test('no event is produced while nobody subscribes to one', async (t) => {
     t.equal(pubsub.stats.published, 0);
     t.equal(member.feed.causeOf(member.feed.last), null);
   }
-});
-
-t.test('beside a replica of the last release, a subscriber hears every event or is turned away', async (t) => {
-  const topology = { replicas: 4, keyspaces: { default: { replicationFactor: 3 } } };
-  const cluster = await start(t, { topology, setup: () => ({ release: { level: RELEASE_0_9.level } }) });
-  const group = partitionOf(cluster);
-  const outsider = assertDefined(
-    cluster.running.find(({ replica }) => !replica.members.has(group)),
-    'one lacks it',
-  );
-  const before = connectTo(outsider);
-  before.send('SUBSCRIBE __keyevent@0__:del');
-  const { id } = await cluster.leader(group);
-  const old = await cluster.restart(id, { release: RELEASE_0_9 });
-  redisOf(old);
-  await cluster.ready();
-  await cluster.lead(id, group);
-  await cluster.until('the dismissal', () => before.isClosed);
-  const refused = new ScriptClient(outsider);
-  t.matchStrict(await refused.ask('PSUBSCRIBE __key*'), /^-ERR .*lacks partitions of database 0.* upgraded: n\d/);
-  t.equal(await refused.ask('SUBSCRIBE __keyevent@1__:del'), '*3 subscribe __keyevent@1__:del :1');
-  const listener = await subscribe(await cluster.follower(group), '__keyspace@0__:*');
-  await new ScriptClient(old).all('SET a 1', 'DEL a');
-  await cluster.sleep(SETTLE_MS);
-  t.strictSame(listener.heard, ['set', 'del']);
 });
 
 t.test('MOVE publishes move_from and move_to', async (t) => {

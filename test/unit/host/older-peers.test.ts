@@ -18,8 +18,8 @@ import { testDirectory } from '../../fixtures/test-directory.js';
 import { until } from '../../fixtures/until.js';
 import { at, N1, N2, node, type Node } from '../transport/tcp/harness.js';
 
-const [RELEASE_0_1, RELEASE_0_2, RELEASE_0_8] = [releaseOf(3), releaseOf(6), releaseOf(13)];
-const ADVICE = 'Stop the whole cluster and start it with 0.10, or upgrade it to 0.9 first, one replica at a time';
+const [RELEASE_0_1, RELEASE_0_2, RELEASE_0_9] = [releaseOf(3), releaseOf(6), releaseOf(14)];
+const ADVICE = 'Stop the whole cluster and start it with 0.11, or upgrade it to 0.10 first, one replica at a time';
 
 /** The place of n1 in a cluster of three. Only the peer ports are used. */
 class Site {
@@ -84,16 +84,16 @@ class Site {
   }
 
   refusal({ name }: Release): string {
-    const gap = `replica n2 runs Kvorum ${name}, and replica n1 runs 0.10, which needs peers of 0.9 or later`;
+    const gap = `replica n2 runs Kvorum ${name}, and replica n1 runs 0.11, which needs peers of 0.10 or later`;
     return `${this.dir} is left unchanged: ${gap}. ${ADVICE}`;
   }
 }
 
-for (const release of [RELEASE_0_1, RELEASE_0_2, RELEASE_0_8]) {
+for (const release of [RELEASE_0_1, RELEASE_0_2, RELEASE_0_9]) {
   t.test(`beside a peer of ${release.name}, its directory is left unchanged`, async (t) => {
     const site = await Site.create(t, release);
     // Only the address book of 0.8 leads to the peer.
-    const old = await site.peer(release, release === RELEASE_0_8 ? 3 : 1);
+    const old = await site.peer(release, release === RELEASE_0_9 ? 3 : 1);
     const before = site.state();
     await t.rejects(site.start(), { code: exactly('peer_too_old'), message: exactly(site.refusal(release)) });
     t.strictSame(site.state(), before);
@@ -103,12 +103,12 @@ for (const release of [RELEASE_0_1, RELEASE_0_2, RELEASE_0_8]) {
 
 t.test('`kvorum start` exits with the advice, and creates no directory for an empty replica', async (t) => {
   const site = await Site.create(t);
-  await site.peer(RELEASE_0_8);
+  await site.peer(RELEASE_0_9);
   const cwd = join(site.dataDir, '..');
   writeFileSync(join(cwd, 'kvorum.yaml'), site.text);
   const { exit, stderr } = await run(['start', 'kvorum.yaml', '--replica', 'n1'], { cwd });
   t.equal(exit, 3);
-  t.ok(stderr.replaceAll(/\s+/g, ' ').includes(site.refusal(RELEASE_0_8)), stderr);
+  t.ok(stderr.replaceAll(/\s+/g, ' ').includes(site.refusal(RELEASE_0_9)), stderr);
   t.equal(existsSync(site.dir), false);
 });
 
@@ -133,10 +133,10 @@ t.test('an older peer that appears later is refused, and both sides are told wha
   const details: unknown[] = [];
   const error: Logger['error'] = (_event, fields) => void details.push(fields?.['detail']);
   const { replica, router } = await site.start({ ...silentLogger, error });
-  const old = await site.peer(RELEASE_0_8);
+  const old = await site.peer(RELEASE_0_9);
   const text =
-    'replica n2 runs Kvorum 0.8, and replica n1 runs 0.10, which needs peers of 0.9 or later: ' +
-    'stop all replicas that are older than 0.9, then start them with 0.10';
+    'replica n2 runs Kvorum 0.9, and replica n1 runs 0.11, which needs peers of 0.10 or later: ' +
+    'stop all replicas that are older than 0.10, then start them with 0.11';
   await until('the refusal of n2', () => old.log.some(({ fields }) => fields['detail'] === text));
   await until('the refusal of n1', () => details.length > 0);
   t.strictSame(details, [text]);

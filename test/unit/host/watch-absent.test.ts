@@ -1,7 +1,5 @@
 import t from 'tap';
-import { assertDefined } from '../../../src/base/assert.js';
-import { RELEASE_0_9 } from '../../../src/base/releases.js';
-import { partitionOf, ScriptClient, startScriptCluster } from '../../fixtures/script-clients.js';
+import { ScriptClient, startScriptCluster } from '../../fixtures/script-clients.js';
 
 t.test('EXEC at a follower that is behind notices a key that was created and deleted again', async (t) => {
   const cluster = await startScriptCluster(t, {});
@@ -60,17 +58,4 @@ t.test('EXEC notices a key that is created and deleted again on its way to the l
   await watcher.ask('WATCH k');
   const [, executed] = await Promise.all([other.all('SET k 1', 'DEL k'), watcher.ask('MULTI', 'SET n 1', 'EXEC')]);
   t.equal(executed, '*-1');
-});
-
-t.test('until all replicas are upgraded, only a holder of its partition watches a missing key', async (t) => {
-  const topology = { replicas: 4, keyspaces: { default: { replicationFactor: 3 } } };
-  const cluster = await startScriptCluster(t, { topology, setup: () => ({ release: RELEASE_0_9 }) });
-  const group = partitionOf(cluster);
-  const outsider = assertDefined(
-    cluster.running.find(({ replica }) => !replica.members.has(group)),
-    'one lacks it',
-  );
-  const transaction = ['WATCH k', 'MULTI', 'SET n 1', 'EXEC'];
-  t.matchStrict(await new ScriptClient(outsider).ask(...transaction), /^-EXECABORT .*until all replicas are upgraded/);
-  t.equal(await new ScriptClient(await cluster.follower(group)).ask(...transaction), '*1 +OK');
 });

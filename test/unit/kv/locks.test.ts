@@ -2,7 +2,7 @@ import t from 'tap';
 import type { Revision } from '../../../src/base/brand.js';
 import { mayGrow } from '../../../src/commands/removals.js';
 import { withTime } from '../../../src/kv/batch-time.js';
-import { LOCK_MARK_LEVEL } from '../../../src/kv/feature-level.js';
+import { ASKED_LOCKS_LEVEL, LOCK_MARK_LEVEL } from '../../../src/kv/feature-level.js';
 import type { Command, Operation } from '../../../src/kv/types.js';
 import { KvStateMachine } from '../../../src/state-machine/index.js';
 import { batchOf, bytes, fresh, MapBase } from './support.js';
@@ -56,6 +56,13 @@ t.test('the leases of released clients are marked, and other writes of such keys
   t.equal(evictable(after([RAISE, ...similar])), similar.length);
 });
 
+t.test('the name of a key makes it a lock up to level 9, and no longer from level 10', async (t) => {
+  const at = (level: number): Command => ({ operations: [], level });
+  t.equal(evictable(after([at(ASKED_LOCKS_LEVEL - 1), ...RELEASED, at(ASKED_LOCKS_LEVEL)])), 0);
+  const kv = after([at(ASKED_LOCKS_LEVEL), ...RELEASED, expiring('asked', 'me', { isLock: true })]);
+  t.strictSame([evictable(kv), kv.reader.get('asked')?.isLock], [RELEASED.length, true]);
+});
+
 t.test('an upgrade exposes no lease that was written without a mark', async (t) => {
   const kv = after([expiring('block:{a}:translations', 'v', { isLock: true }), ...RELEASED]);
   t.equal(kv.reader.get('block:{a}:translations')?.isLock, undefined, 'older members hold the same item');
@@ -67,7 +74,7 @@ t.test('an upgrade exposes no lease that was written without a mark', async (t) 
 t.test('only the renewal of a lease passes a full keyspace', async (t) => {
   const renew = { condition: { kind: 'revision', revision: 1 as Revision } } as const;
   t.notOk(mayGrow(expiring('a', 'me', { ...renew, isLock: true })));
-  t.notOk(mayGrow(expiring('lock:{a}:0123456789_-', '', renew)));
+  t.ok(mayGrow(expiring('lock:{a}:0123456789_-', '', renew)));
   t.ok(mayGrow(expiring('a', 'me', { ...TAKE, isLock: true })));
   t.ok(mayGrow(expiring('cms_block:{a}:translations', 'v', renew)));
 });

@@ -38,7 +38,7 @@ t.test('a library is compiled once, and keeps its upvalues until a call meets a 
     [1, 2, 3],
   );
   t.matchStrict(call(library, 'error("x")'), { error: /x script: on / });
-  run('rawset(_G, "x", 1)');
+  run('collectgarbage("stop")');
   t.equal(call(library), 5, 'scripts have a Lua state of their own');
   t.equal(functionRuntime().compilations, compilations);
   t.throws(() => call(library, 'while true do end'), BudgetExceeded);

@@ -266,9 +266,21 @@ t.test('redis.log writes to the log, at a bounded rate', async (t) => {
   t.equal(lines.length, 200);
 });
 
-t.test('scripts that earlier releases accepted still run, although Redis refuses them', async (t) => {
-  t.equal(run('rawset(_G, "x", 1) rawset(string, "y", 2) return x + string.y'), 3);
-  t.equal(run('table.insert(redis, 7) return redis[1]'), 7);
-  t.equal(run('redis.log("no level") redis.log(9, "x") redis.set_repl() return 1'), 1);
+t.test(
+  'a script may neither write past a read-only table, nor send a malformed call to the library redis',
+  async (t) => {
+    for (const [source, error] of [
+      ['rawset(_G, "x", 1)', /Attempt to modify a readonly table/],
+      ['rawset(string, "y", 2)', /Attempt to modify a readonly table/],
+      ['table.insert(redis, 7)', /Attempt to modify a readonly table/],
+      ['redis.log("no level")', /^ERR redis.log\(\) requires two arguments or more/],
+      ['redis.log(9, "x")', /^ERR Invalid log level/],
+      ['redis.set_repl()', /^ERR redis.set_repl\(\) requires one argument/],
+    ] as const)
+      t.matchStrict(run(source), { error }, source);
+  },
+);
+
+t.test('the bounds of math.random may exceed 32 bits', async (t) => {
   t.equal(run('return math.random(2^40, 2^40)'), 2 ** 40);
 });

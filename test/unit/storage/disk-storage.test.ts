@@ -38,7 +38,7 @@ t.test('a directory of a lower feature level has the lowest one on disk once it 
   await older.close();
   const storage = await openStorage(wanted);
   t.equal(storage.featureLevel, 8);
-  t.hasStrict(identityOf(wanted), { featureLevel: 8 });
+  t.hasStrict(identityOf(wanted), { featureLevel: 9 });
   await storage.close();
 });
 

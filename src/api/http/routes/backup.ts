@@ -40,7 +40,7 @@ const { body: SINCE_QUERY = {}, read: readSince } = integer('since', {
 const SINCE: Field<number | undefined> = { query: SINCE_QUERY, read: readSince };
 const HISTORY = queryText('history', { description: 'The history that the base backup records for that revision' });
 
-const IGNORED = { description: 'Has no effect. The CLI of 0.9 sends it' };
+const IGNORED = { description: 'Has no effect. The CLI of 0.10 sends it' };
 const LOAD = inQuery(
   integer('load', {
     minimum: 1,
@@ -197,18 +197,6 @@ export const BACKUP_ROUTES: readonly RouteSpec[] = [
     }),
     handle: (exchange, { history, keyspace, moving, queued, since }) =>
       backup(exchange, keyspace, since === undefined ? null : { revision: since, history }, { moving, queued }),
-  }),
-  route('GET', '/admin/backup/collections', {
-    id: 'holdsCollections',
-    needs: 'backup',
-    tag: 'admin',
-    summary: 'The kinds of data that a backup may hold',
-    description: 'The CLI of 0.9 chooses the format of its file by the answer. With every kind, it writes the newest.',
-    fields: { keyspace: KEYSPACE },
-    response: part.responses([400, 404], {
-      200: part.json('Every kind', { collections: part.FLAG, expiring_fields: part.FLAG, long_keys: part.FLAG }),
-    }),
-    handle: (exchange) => exchange.json(200, { collections: true, expiring_fields: true, long_keys: true }),
   }),
   route('GET', '/admin/backup/moves', {
     id: 'moveActivity',

@@ -38,7 +38,6 @@ export interface Cursor {
   readonly reverse: boolean;
   /** The revision that the listing's first page showed. */
   readonly revision: number;
-  /** Null in cursors issued while a replica is older than peer protocol 7, which accepts no other format. */
   readonly history: History;
 }
 

@@ -1,6 +1,6 @@
 /** The conditions for data commands: a keyspace that can run them, and a cluster at their feature level. */
 import type { CallSpec } from '../../../commands/definition.js';
-import { COMPARISONS_LEVEL, LOWEST_LEVEL } from '../../../kv/feature-level.js';
+import { LOWEST_LEVEL } from '../../../kv/feature-level.js';
 import { merges } from '../../../replica/capabilities.js';
 import { admitCall, isBootstrapping } from '../../call-checks.js';
 import { needsCalls, orderNeededBy } from '../../leaderless.js';
@@ -47,8 +47,7 @@ export function availabilityOf(spec: CallSpec): Pick<CommandFacts, 'before' | 'u
     const need = orderNeededBy(spec, spec.writes ? request.shortLivedArguments() : []) ?? typeNeed;
     return leaderlessRefusal(keyspace, client.server.router, need);
   };
-  // A merging keyspace takes the options GT and LT from a later level than the command.
-  const level = spec.name === 'zadd' ? COMPARISONS_LEVEL : spec.level;
+  const { level } = spec;
   if (level <= LOWEST_LEVEL) return { unavailable: refusalOfEngine };
   return {
     before: (client) => awaitLevel(client, level),

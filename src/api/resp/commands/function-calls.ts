@@ -140,7 +140,7 @@ async function runQueued(
 }
 
 /** Whether a watched key has changed by now. */
-export function hasWatchFailed(client: Client): Promise<boolean> {
+function hasWatchFailed(client: Client): Promise<boolean> {
   const { watches } = client;
   const { keys } = watches;
   if (watches.isTouched || keys.length === 0) return Promise.resolve(watches.isTouched);

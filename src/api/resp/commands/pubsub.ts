@@ -73,7 +73,6 @@ function subscribe(kind: SubscriptionKind): LocalCommand['run'] {
     const longest = kind === 'pattern' ? names.reduce((most, { length }) => Math.max(most, length), 0) : 0;
     const refusal =
       checkPattern(longest) ??
-      client.server.notifications.refusal(kind, names) ??
       client.subscriber.subscribe(kind, names, shareName(client), (name) =>
         confirm(client, out, kind, WORDS[kind], name),
       );

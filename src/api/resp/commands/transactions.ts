@@ -3,7 +3,6 @@
 
 import { Buffer } from 'node:buffer';
 import { LIMITS } from '../../../base/limits.js';
-import { RELEASE_0_10 } from '../../../base/releases.js';
 import type { Share } from '../../../base/shares.js';
 import { budgetRefusal } from '../../../commands/budget.js';
 import type { CallSpec } from '../../../commands/definition.js';
@@ -14,7 +13,7 @@ import type { CallRequest, CommandResult, Guard } from '../../../kv/types.js';
 import { runsCalls } from '../../../replica/capabilities.js';
 import { SUPPORTED_LEVEL } from '../../../state-machine/supported-level.js';
 import { needsOrder } from '../../leaderless.js';
-import { databaseNamed, keyspaceOf, levelOf, shareName, type Client } from '../client.js';
+import { databaseNamed, keyspaceOf, shareName, type Client } from '../client.js';
 import { leaderlessRefusal } from '../leaderless.js';
 import { maxMemoryRefusal } from '../max-memory.js';
 import { Refusal, wrongArity } from '../replies.js';
@@ -36,7 +35,7 @@ import {
 } from './command.js';
 import { confirmQueuedSettings } from './config.js';
 import { flushAllRefusal } from './cross-keyspace.js';
-import { changeQueued, hasWatchFailed, withFunctions } from './function-calls.js';
+import { changeQueued, withFunctions } from './function-calls.js';
 import { answerHere } from './functions.js';
 import { readOfTransaction, refusalWithoutCalls, runsAsRead } from './read-transactions.js';
 import { flushRefusal, replicateQueued, scriptEntry, scriptHead, withCaller } from './scripts.js';
@@ -147,9 +146,9 @@ function discard(client: Client, _request: Request, out: ReplyWriter): void {
 }
 
 function beforeExec(client: Client, request: Request): Promise<void> | null {
-  const checks = [catchUpWithWatches(client), checkFlushAll(client)].filter((check) => check !== null);
-  if (checks.length === 0) return prepareQueued(client, request);
-  return Promise.all(checks).then(() => prepareQueued(client, request) ?? undefined);
+  return (
+    checkFlushAll(client)?.then(() => prepareQueued(client, request) ?? undefined) ?? prepareQueued(client, request)
+  );
 }
 
 /** Aborts a transaction whose FLUSHALL would be refused as a plain command. */
@@ -157,23 +156,6 @@ function checkFlushAll(client: Client): Promise<void> | null {
   const { transaction } = client;
   if (transaction?.queued.some(({ command }) => command.name === 'flushall') !== true) return null;
   return flushAllRefusal(client).then((refusal) => (refusal === null ? undefined : transaction.fail(refusal)));
-}
-
-/** Whether the leader finds an absent key that was created and deleted again (`Guard.unwrittenFrom`). */
-function leaderSearches(client: Client): boolean {
-  return levelOf(client) >= RELEASE_0_10.level;
-}
-
-/**
- * Unless the leader searches, only this replica's change feed shows that an absent key was created and deleted again, so a
- * follower first applies all that was acknowledged before EXEC. If the read fails, EXEC goes on and reports its own outcome.
- */
-function catchUpWithWatches(client: Client): Promise<unknown> | null {
-  const { keyspace, transaction, watches } = client;
-  if (transaction === null || !watches.hasAbsent || !keyspace.can.order || watches.isOther(keyspace)) return null;
-  if (leaderSearches(client)) return null;
-  const leadsOrRefuses = keyspace.can.writeQuorum || keyspace.leader()?.isSelf === true;
-  return keyspace.partitions === undefined && leadsOrRefuses ? null : hasWatchFailed(client).catch(() => undefined);
 }
 
 function prepareQueued(client: Client, request: Request): Promise<void> | null {
@@ -210,7 +192,7 @@ function planExec(client: Client, request: Request, limits: SizeLimits): WritePl
   if (why !== null) return why;
   if (logsOrderedCommands(transaction)) transaction.queued = transaction.queued.map((each) => asCall(client, each));
   const { queued } = transaction;
-  const calls = withSearch(withFunctions(transaction.calls(), client), leaderSearches(client) ? guards : []);
+  const calls = withSearch(withFunctions(transaction.calls(), client), guards);
   // The arguments of calls are not kept until the answer.
   const locals = queued.map((each) => (each.kind === 'local' ? each : null));
   const answer = answerOf(client, locals, calls.length);
@@ -272,8 +254,6 @@ function execRefusal(client: Client, request: Request): Refusal | null {
   const full = transaction.needsMemory ? maxMemoryRefusal(client) : null;
   if (full !== null) return discarded(`: ${full.message}`);
   if (watches.isIncomplete) return discarded(': a WATCH before it has failed');
-  if (watches.hasAbsent && !watches.isTouched && !leaderSearches(client) && !watches.isObservedHere)
-    return discarded(': until all replicas are upgraded, a missing key can be watched only where its partition is');
   return watches.isOther(keyspaceOf(client)) ? discarded(': the watched keys are in another keyspace') : null;
 }
 

@@ -25,7 +25,7 @@ export interface KeptNumbersOptions {
     'featureLevel' | 'formation' | 'formerKeyspaces' | 'numberClaims' | 'recordNumberClaims'
   >;
   readonly clock: Pick<Clock, 'wallMs'>;
-  /** The connected peers that know the message. */
+  /** The connected peers. */
   peers(): readonly ReplicaId[];
   send(message: NumberClaims): void;
 }
@@ -40,11 +40,11 @@ export class KeptNumbers {
     this.#options = options;
     const { featureLevel, formation, formerKeyspaces, numberClaims } = options.storage;
     // Release 0.9 stored no claims, and numbered the keyspaces by the topology of its last start.
-    const isOfLastRelease = numberClaims.length === 0 && featureLevel > 0 && formation === null;
+    const predatesClaims = numberClaims.length === 0 && featureLevel > 0 && formation === null;
     const former = formerKeyspaces.map(
       (name) => options.topology.keyspaces.find((each) => each.name === name) ?? { name },
     );
-    this.#merge(isOfLastRelease ? claimsOf(numbersOf(former, [], NO_CLAIMS), 0) : []);
+    this.#merge(predatesClaims ? claimsOf(numbersOf(former, [], NO_CLAIMS), 0) : []);
   }
 
   /** The keyspaces of the topology, each stating its kept number. A system group that is founded later claims the same numbers. */

@@ -3,7 +3,6 @@ import type { ReplicaId } from '../../../base/brand.js';
 import { systemClock, type Clock } from '../../../base/clock.js';
 import { parseDatabaseName } from '../../../base/databases.js';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
-import { RELEASE_0_10 } from '../../../base/releases.js';
 import { systemScheduler, type Scheduler } from '../../../base/scheduler.js';
 import type { Candidate } from '../../../cluster/planner/types.js';
 import { keyspaceFrom, type Voter } from '../../../config/keyspace.js';
@@ -83,8 +82,6 @@ export interface RuntimeKeyspacesOptions {
   /** The highest revision of a partition of the keyspace that this replica knows of. */
   knownRevision(name: string): number;
   isUp(replica: ReplicaId): boolean;
-  /** See RecoveryControlOptions.older. */
-  older(): readonly ReplicaId[];
 }
 
 /** Creates, drops and splits keyspaces at run time, by changing their records in the system group. */
@@ -145,7 +142,6 @@ export class RuntimeKeyspaces implements SystemControl {
       absent: () => this.absent(),
     });
     this.users = new UserControl({
-      requireLevel: (what, level) => this.#requireLevel(what, level),
       submit,
       awaitPropagation: () => this.#options.awaitPropagation(),
       store: options.store,
@@ -192,19 +188,8 @@ export class RuntimeKeyspaces implements SystemControl {
     const config = keyspaceFrom(this.#options.topology, name, options, this.#voters);
     await this.#record(config, 'created');
     const created = await this.#ready(name);
-    await this.#raiseForOlderLeaders(created);
     await this.#options.awaitPropagation();
     return created;
-  }
-
-  /** A leader of release 0.9 applies a revision floor, but logs none by itself. */
-  async #raiseForOlderLeaders(keyspace: Keyspace): Promise<void> {
-    const { group, replica } = this.#options;
-    if (replica.level.current >= RELEASE_0_10.level || !keyspace.can.order || group.floors.of(keyspace.name) === 0)
-      return;
-    await this.#retried(() =>
-      submitTo({ writes: keyspace }, { operations: [], minRevision: group.floors.next(keyspace.name, 0) }),
-    );
   }
 
   /** The membership of a new keyspace, and the voters that may hold its partitions. */
@@ -262,14 +247,6 @@ export class RuntimeKeyspaces implements SystemControl {
         throw new KvorumError('busy', 'Other keyspaces are being created concurrently: try again');
       await this.#until(() => group.isFollowed);
     }
-  }
-
-  async #requireLevel(option: string, needed: number): Promise<void> {
-    const { level } = this.#options.replica;
-    await this.#until(() => level.current >= Math.min(needed, level.supported) || level.waitsFor.length > 0);
-    if (level.current >= needed) return;
-    const detail = `${option} needs feature level ${needed}, and the cluster is at ${level.current}`;
-    throw new KvorumError('unsupported_operation', `${detail}. Down or older: ${level.waitsFor.join(', ')}`);
   }
 
   async setConflicts(name: string, conflicts: string): Promise<Keyspace> {

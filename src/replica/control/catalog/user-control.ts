@@ -1,6 +1,6 @@
 import { withRules } from '../../../access/command-rules.js';
 import { withDenied } from '../../../access/denied-commands.js';
-import { isAdmin, isBackupGrant, sameGrant, type Grant } from '../../../access/grants.js';
+import { isAdmin, sameGrant, type Grant } from '../../../access/grants.js';
 import {
   checkedPassword,
   hashPassword,
@@ -11,7 +11,6 @@ import {
 } from '../../../access/secrets.js';
 import {
   checkedUserName,
-  needsRulesLevel,
   managesUsers,
   TOKENS_MAX,
   USERS_MAX,
@@ -21,9 +20,8 @@ import {
 } from '../../../access/users.js';
 import type { ReplicaId } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
-import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
+import { KvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
-import { ACL_RULES_LEVEL } from '../../../kv/feature-level.js';
 import type { CommandResult, KvReader, Operation } from '../../../kv/types.js';
 import type { Keyspace } from '../../router.js';
 import type { NewToken, UserControl as Control } from '../../system-control.js';
@@ -40,8 +38,6 @@ export interface UserControlOptions {
   readonly clock: Clock;
   /** The members that are down. */
   absent(): readonly ReplicaId[];
-  /** Rejects unless the cluster has the feature level. `what` begins the error. */
-  requireLevel(what: string, level: number): Promise<void>;
   submit(operations: readonly Operation[]): Promise<CommandResult>;
   /** Waits until all connected replicas have applied this replica's metadata; resolves to those that timed out. */
   awaitPropagation(): Promise<readonly ReplicaId[]>;
@@ -160,20 +156,12 @@ export class UserControl implements Control {
   }
 
   async replace(name: string, next: (user: User | null) => User): Promise<void> {
-    let endsPassword = false;
     await this.#change(({ users }) => {
       const user = users.find((each) => each.name === name) ?? null;
       const after = next(user);
       if (users.length === 0) this.#checkFirst(after);
       refuseLockOut([...users.filter((each) => each !== user), after]);
-      endsPassword = user !== null && user.password !== null && user.password.hash !== after.password?.hash;
       return { put: [after] };
-    });
-    if (!endsPassword) return;
-    // Replicas of 0.9 keep the connections of the old password open.
-    await this.#options.requireLevel('Closing its connections', ACL_RULES_LEVEL).catch((error: unknown) => {
-      const detail = `The old password logs in no more. ${toKvorumError(error).message}. Send CLIENT KILL USER ${name} to each of those`;
-      throw new KvorumError('outcome_unknown', detail);
     });
   }
 
@@ -226,11 +214,6 @@ export class UserControl implements Control {
       this.#checkRights();
       const change = next(known);
       if (Object.keys(change).length === 0) return;
-      const ruled = change.put?.find(needsRulesLevel);
-      if (ruled !== undefined) {
-        const what = ruled.grants.some(isBackupGrant) ? 'The role backup' : 'A user with these ACL rules';
-        await this.#options.requireLevel(what, ACL_RULES_LEVEL);
-      }
       const { operations } = await this.#options.submit(changeOfUsers(revision, known.secret ?? mintSecret(), change));
       const { status } = operations[0] ?? {};
       if (status !== 'created' && status !== 'replaced') continue;

@@ -5,13 +5,13 @@ import type { RaftMember } from '../../groups/raft/member.js';
 import { submitTo } from '../metadata/record-store.js';
 import { parse } from '../metadata/records.js';
 
-/** Key of the cluster identity in the system group. Versions before peer protocol 7 replicate it and ignore it. */
+/** Key of the cluster identity in the system group. */
 const IDENTITY_KEY = 'cluster';
 /** Key of the list of the cluster's recoveries. */
 const RECOVERIES_KEY = 'recoveries';
 /**
  * Exists while the metadata notes every name that has had a keyspace: from the founding until a restore or a recovery.
- * Release 0.9 notes none, so a cluster in which it has taken part lacks this key.
+ * A cluster that was founded before 0.10 lacks this key.
  */
 export const NEW_CLUSTER_KEY = 'new-cluster';
 /** Hex digits of the cluster identity: 40 bits tell a cluster from its predecessors, and keep ids short. */
@@ -60,13 +60,10 @@ export function identityPut(identity: string): Extract<Operation, { readonly op:
 export class IdentityProposer {
   readonly #system: RaftMember;
   readonly #mint: () => string;
-  readonly #notesNames: () => boolean;
   #isProposing = false;
   #isKnown = false;
 
-  /** `notesNames` returns whether no member runs a release that drops keyspaces without a note. */
-  constructor(system: RaftMember, mint: () => string, notesNames: () => boolean) {
-    this.#notesNames = notesNames;
+  constructor(system: RaftMember, mint: () => string) {
     this.#system = system;
     this.#mint = mint;
   }
@@ -83,7 +80,7 @@ export class IdentityProposer {
     this.#isProposing = true;
     const put = { ...identityPut(this.#mint()), condition: { kind: 'absent' } } as const;
     const note: Operation = { op: 'put', key: NEW_CLUSTER_KEY, value: new Uint8Array(0) };
-    await submitTo(this.#system, { operations: this.#notesNames() ? [put, note] : [put] }).catch(() => undefined);
+    await submitTo(this.#system, { operations: [put, note] }).catch(() => undefined);
     this.#isProposing = false;
   }
 }

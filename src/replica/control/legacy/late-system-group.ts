@@ -6,7 +6,6 @@
 import type { ReplicaId } from '../../../base/brand.js';
 import type { Logger } from '../../../base/logger.js';
 import type { Prng } from '../../../base/prng.js';
-import { RELEASE_0_10 } from '../../../base/releases.js';
 import type { RebuildMessage, RebuildResponse } from '../../../engines/messages.js';
 import type { Membership } from '../../../engines/raft/membership.js';
 import { membershipCodec } from '../../../wire/membership-codec.js';
@@ -20,7 +19,6 @@ export interface LateSystemGroupOptions {
   readonly firstKeyspace: Pick<FirstKeyspace, 'member'>;
   readonly prng: Prng;
   readonly logger: Logger;
-  level(): number;
   isRebuilding(): boolean;
   /** Sends a message of the system group. */
   send(message: RebuildMessage): void;
@@ -70,8 +68,7 @@ export class LateSystemGroup {
   /** The settled membership of the first keyspace, if this replica is its lowest voter and has an unused system group. */
   #clusterToLead(): Membership | null {
     const { firstKeyspace, self, system } = this.#options;
-    // Replicas of 0.9 state no term in their answers.
-    if (system.raft.term > 0 || this.#options.isRebuilding() || this.#options.level() < RELEASE_0_10.level) return null;
+    if (system.raft.term > 0 || this.#options.isRebuilding()) return null;
     const first = firstKeyspace.member;
     if (first?.caughtUp !== true) return null;
     const { committed, latest } = first.memberships;

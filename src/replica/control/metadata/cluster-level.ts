@@ -176,7 +176,7 @@ export class ClusterLevel implements ClusterLevelView {
   #raise(reached: number): void {
     const { logger, storage } = this.#options;
     if (reached <= storage.featureLevel) return;
-    // A peer of 0.9 may state a lower level until it has learned this one.
+    // A peer of the previous release may state a lower level until it has learned this one.
     const level = Math.max(reached, LOWEST_LEVEL);
     logger.info('feature_level_raised', { from: storage.featureLevel, to: level });
     storage.recordFeatureLevel(level);

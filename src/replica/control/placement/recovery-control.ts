@@ -25,8 +25,6 @@ export interface RecoveryControlOptions {
   knownRevision(name: string): number;
   /** Catches up with the cluster metadata. */
   catchUp(): Promise<void>;
-  /** The connected members whose release cannot recover a partition, or would then repeat its fencing tokens. */
-  older(): readonly ReplicaId[];
 }
 
 /** Plans the recovery of placed partitions that have lost their majority, and records it for their survivors. */
@@ -63,9 +61,6 @@ export class RecoveryControl implements Control {
     if (unknown !== undefined) throw new KvorumError('unknown_replica', `There is no replica ${unknown}`);
     const running = lost.find((id) => group.isUp(id));
     if (running !== undefined) throw new KvorumError('bad_request', `${running} is running, so it is not lost`);
-    const older = this.#options.older();
-    if (older.length > 0)
-      throw new KvorumError('not_enough_replicas', `The replicas must run this version. Older: ${older.join(', ')}`);
   }
 
   /** Plans the keyspace's partitions. One with a holder that is down, and not given up, is only described. */

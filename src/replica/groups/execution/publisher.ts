@@ -59,13 +59,13 @@ export class EntryPublisher {
     const [timeMs, currentTerm] = [timeOf(payload), options.term()];
     const isSender = options.leads() && term === currentTerm;
     // The leader stamps its entries while anybody subscribes, so a replayed one without a time precedes the subscriptions.
-    if (timeMs === 0 && !isSender && !this.isOwn && !options.hasCaughtUp() && !backlog.events.hasOlderPeer) return;
+    if (timeMs === 0 && !isSender && !this.isOwn && !options.hasCaughtUp()) return;
     const ageMs = timeMs === 0 ? 0 : this.#ageOf(payload);
     const isTimely = this.isOwn || options.isCaughtUp();
     const entry = { group: eventStreamOf(options.group), term, index, timeMs, ageMs, isTimely, ...piece };
     if (isSender) return backlog.publish(entry, currentTerm);
     backlog.keep(entry, this.isOwn ? currentTerm : null);
-    if (backlog.events.hasOlderPeer || ageMs > LATE_MS) backlog.deliver(entry, currentTerm);
+    if (ageMs > LATE_MS) backlog.deliver(entry, currentTerm);
   }
 
   /** Each term is a lower bound: the group's time may not have counted a downtime yet, and a logged lag may be too high. */

@@ -42,11 +42,9 @@ const OMITTED = new Uint8Array(0);
 
 /** True if only the leader may run these calls. */
 export function needsLeader(calls: Calls | undefined): calls is Calls {
-  const level = calls?.level ?? 0;
+  if ((calls?.level ?? 0) < ADMISSION_LEVEL) return false;
   // A logged SCRIPT LOAD or SCRIPT FLUSH changes no key, but the script cache of every member.
-  if (level >= ADMISSION_LEVEL) return calls?.list.length !== 1 || calls.list[0]?.name !== 'script';
-  // A replica of 0.9 proposes at a lower level until it has learned that of its peers.
-  return level >= 1 && calls?.list.some(isScriptRequest) === true;
+  return calls?.list.length !== 1 || calls.list[0]?.name !== 'script';
 }
 
 export function isScriptRequest({ script }: CallRequest): boolean {

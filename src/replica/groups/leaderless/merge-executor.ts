@@ -12,7 +12,7 @@ import { RecordingTransaction } from '../../../commands/merging/transaction.js';
 import { sizeOfReply } from '../../../commands/reply-limit.js';
 import { EVENT } from '../../../commands/values.js';
 import { encodeNextId, NEXT_ID_KEY } from '../../../kv/collections/elements.js';
-import { COMPARISONS_LEVEL, FORMAT_LEVEL, GENERATIONS_LEVEL, MERGE_AUTHORS_LEVEL } from '../../../kv/feature-level.js';
+import { FORMAT_LEVEL, GENERATIONS_LEVEL } from '../../../kv/feature-level.js';
 import type { EffectWriter, Settled } from '../../../kv/merged/effects.js';
 import type { GroupReader } from '../../../kv/merged/reader.js';
 import type { MergedState } from '../../../kv/merged/state.js';
@@ -91,7 +91,6 @@ export class MergeExecutor {
   readonly #recorder: EffectRecorder;
   readonly #projection: Projection;
   readonly #callOptions: CallOptions;
-  readonly #namesAuthors: boolean;
   /** True if the running command has emptied the partition. */
   #hasFlushed = false;
 
@@ -101,13 +100,11 @@ export class MergeExecutor {
     const state = options.state();
     // No replica writes below this level. The tests of the readers of format 1 get their batches this way.
     const hasGenerations = state.hasGenerations || options.level() >= GENERATIONS_LEVEL;
-    const formats = { hasGenerations, hasComparisons: options.level() >= COMPARISONS_LEVEL };
-    const recorder = new EffectRecorder(state, reader, options.origin(), formats, options.closedTo);
+    const recorder = new EffectRecorder(state, reader, options.origin(), hasGenerations, options.closedTo);
     writer.begin(options.origin(), hasGenerations);
     this.nowMs = reader.nowMs;
     this.#options = options;
     this.#writer = writer;
-    this.#namesAuthors = options.level() >= MERGE_AUTHORS_LEVEL;
     this.#recorder = recorder;
     this.#projection = new Projection(new AppliedKeys(reader), keepAlive);
     this.#projection.begin(this.nowMs, options.stepMs?.());
@@ -136,7 +133,7 @@ export class MergeExecutor {
     if (outcome instanceof KvorumError) return outcome;
     const named = this.#hasFlushed ? withDeletion(author, { startMs: this.nowMs }) : author;
     const all = settled === undefined ? effects : [...effects, { kind: 'settle', ...settled } as const];
-    this.#writer.addCommand(all, this.#namesAuthors ? named : undefined);
+    this.#writer.addCommand(all, named);
     return outcome;
   }
 

@@ -38,9 +38,6 @@ async function askPeer(
   const body = encodeRequest({ kind: 'read', consistency: 'stale', options: { call } });
   const outcome = await new Promise<AttemptOutcome>((end) => forwarder.askOne(NO_GROUP, peer, body, end, TIMEOUT_MS));
   const replies = typeof outcome !== 'string' && outcome.kind === 'result' ? outcome.result.replies : undefined;
-  // Release 0.9 answers several hashes with one null.
-  if (replies?.length === 1 && hashes.length > 1)
-    return (await Promise.all(hashes.map((hash) => askPeer(forwarder, peer, keyspace, [hash])))).flat();
   return hashes.map((_, at) => {
     const reply = replies?.[at];
     return typeof reply === 'number' ? reply : Infinity;

@@ -39,7 +39,6 @@ interface Broker {
   readonly subscriptions: Pick<Subscriptions<unknown>, 'eventNames' | 'incomplete'>;
   readonly backlog: Pick<MessageBacklog, 'announce' | 'deliver'>;
   readonly delivered: Pick<DeliveredPositions, 'add' | 'has'>;
-  readonly peers: { readonly withoutEvents: ReadonlySet<unknown> } | null;
   deliver(message: PublishedBody): void;
   publish(message: PublishedBody): number;
 }
@@ -73,10 +72,6 @@ export class KeyspaceEvents implements EventOutlet {
     if (this.settings === null) return false;
     if (this.#awaitedUntilMs > 0 && this.#clock.monotonicMs() > this.#awaitedUntilMs) this.#awaitedUntilMs = 0;
     return (this.#hasSubscribers || this.#awaitedUntilMs > 0) && this.#databaseOf(group) >= 0;
-  }
-
-  get hasOlderPeer(): boolean {
-    return (this.#pubsub.peers?.withoutEvents.size ?? 0) > 0;
   }
 
   #databaseOf(group: GroupId): number {

@@ -39,10 +39,8 @@ export interface PubSubPeers {
   whenKnown(done: () => void): boolean;
   /** Like `whenKnown`, once the messages that were sent so far have arrived. */
   whenDelivered(done: () => void): boolean;
-  /** Sends a message to those of the given replicas that have the capability, copying the payload. */
+  /** Sends a message to the given replicas, copying the payload. */
   publish(message: PublishedBody, to: ReadonlySet<ReplicaId>, position?: MessagePosition): void;
-  /** The connected peers that neither send keyspace events, nor expect them from others. */
-  readonly withoutEvents: ReadonlySet<ReplicaId>;
 }
 
 /**

@@ -1,5 +1,4 @@
 import { groupId, type ReplicaId } from '../../../base/brand.js';
-import { PEER_CAPABILITY, peerSupports } from '../../../base/releases.js';
 import { systemScheduler, type Scheduler } from '../../../base/scheduler.js';
 import { isPubSubMessage, type PubSubMessage, type Subscribed } from '../../../engines/messages.js';
 import type { Envelope, Transport, TransportHandlers } from '../../../transport/transport.js';
@@ -13,7 +12,6 @@ import {
   type MessagePosition,
   type PublishedBody,
 } from './codec.js';
-import { parseEventStream } from '../../committed-messages.js';
 import type { PubSub, PubSubPeers } from './pubsub.js';
 import type { SubscribedName } from './subscriptions.js';
 
@@ -74,7 +72,6 @@ interface Waiter {
  */
 export class PubSubTransport extends WrappedTransport implements PubSubPeers {
   readonly stats = { sent: 0, received: 0, dropped: 0 };
-  readonly withoutEvents = new Set<ReplicaId>();
   readonly #self: ReplicaId;
   readonly pubsub: PubSub;
   readonly #scheduler: Scheduler;
@@ -119,7 +116,6 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
         this.#lanes.get(peer)?.stopRelearning?.();
         this.#lanes.delete(peer);
         this.#uninformed.delete(peer);
-        this.withoutEvents.delete(peer);
         this.pubsub.events.onPeerDown();
         this.pubsub.subscriptions.forget(peer);
         this.pubsub.subscriptions.incomplete.delete(peer);
@@ -143,7 +139,6 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
     });
     // Ask for all of the peer's subscriptions, since those from before this link are forgotten.
     this.#uninformed.set(peer, { ask: true });
-    if (!peerSupports(this.inner, peer, PEER_CAPABILITY.keyspaceEvents)) this.withoutEvents.add(peer);
     this.#scheduleFlush();
     // The peer's own link may have come up first, and have brought its subscriptions.
     this.pubsub.backlog.resend(peer);
@@ -270,11 +265,8 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
   publish(message: PublishedBody, to: ReadonlySet<ReplicaId>, position?: MessagePosition): void {
     const body = encodePublished(message, position);
     const id = ++this.#count;
-    // An older peer would deliver a keyspace event beside its own.
-    const isEvent = position !== undefined && this.withoutEvents.size > 0 && parseEventStream(position.group) !== null;
     let isFull = false;
     for (const peer of to) {
-      if (isEvent && this.withoutEvents.has(peer)) continue;
       const lane = this.#lanes.get(peer);
       if (lane === undefined || lane.bytes + this.inner.queuedBytes(peer) > QUEUE_BYTES_MAX) {
         this.stats.dropped++;

@@ -27,8 +27,6 @@ const STREAM = { silenceMs: 600_000, pingEveryMs: 1000 } as const;
 const TELL_ALL_MS = 2000;
 /** The errors that every replica would give. */
 const FINAL: ReadonlySet<string> = new Set(['bad_request', 'forbidden', 'unauthenticated']);
-/** The answers of a replica of 0.9 to the requests for a leaderless partition. */
-const OUTDATED: ReadonlySet<string> = new Set(['unsupported_by_engine', 'route_not_found']);
 
 interface Request<Result> {
   /** Requests with one subject stay at the replica that has served the last of them, since it retains the log. */
@@ -47,11 +45,6 @@ interface Request<Result> {
 /** A body that breaks off or fails its checksum is a fault of the connection, and so worth a retry. */
 function brokenOff(error: unknown): KvorumError {
   return new KvorumError('cannot_connect', `A replica's answer broke off: ${messageOf(error)}`, { cause: error });
-}
-
-function outdated({ base }: Endpoint): KvorumError {
-  const detail = `${base} runs a release before 0.10, from which a leaderless keyspace cannot be archived. Upgrade one of its replicas`;
-  return new KvorumError('unsupported_by_engine', detail);
 }
 
 async function* whole(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array> {
@@ -98,7 +91,7 @@ class Replicas {
       } catch (error) {
         if (!isKvorumError(error) || FINAL.has(error.code)) throw error;
         if (error.code === 'cannot_connect' || error.code === 'read_timeout') this.#requests.avoid(endpoint);
-        errors.push(OUTDATED.has(error.code) ? outdated(endpoint) : error);
+        errors.push(error);
       }
     }
     this.#lastServed.delete(request.subject);

@@ -3,7 +3,7 @@ import { isCommandRule } from '../../../access/command-rules.js';
 import { CHANNELS, DENIABLE, withDenied } from '../../../access/denied-commands.js';
 import { isClusterWide, USER_ROLES, type Grant } from '../../../access/grants.js';
 import type { PasswordHash } from '../../../access/secrets.js';
-import { checkedUserName, needsRulesLevel, type Token, type User } from '../../../access/users.js';
+import { checkedUserName, hasRules, type Token, type User } from '../../../access/users.js';
 import { KvorumError } from '../../../base/errors/error.js';
 
 /** Users and tokens as a backup holds them: with the hashes of their secrets, never the secrets. */
@@ -61,9 +61,9 @@ function isTextOrAbsent(value: unknown): value is string | undefined {
  */
 export function savedUser(user: User): User {
   const { channels, commands, denied, grants, ...rest } = user;
-  const field = needsRulesLevel(user) ? 'ruled' : 'restricted';
+  const field = hasRules(user) ? 'ruled' : 'restricted';
   const saved = { ...rest, grants: [], [field]: { grants, denied, commands, channels } };
-  return denied === undefined && !needsRulesLevel(user) ? user : saved;
+  return denied === undefined && !hasRules(user) ? user : saved;
 }
 
 function checkedUser(value: unknown): User {

@@ -15,13 +15,11 @@ export interface SavedKeyspace {
 }
 
 export interface SavedAccess extends SavedUsers {
-  /** Identifies the cluster that these users belong to; null if it never had a user. Without it, the restore of 0.9 brings back revoked tokens. */
-  readonly realm: string | null;
   /** False if the replica could not confirm that it has the latest changes to users. */
   readonly current: boolean;
-  /** True if the cluster can restore users that are denied commands. */
+  /** True if the cluster has a system group. */
   readonly takes_denials?: true;
-  /** True if the cluster can restore users with rules about commands and channels, or with the role backup. */
+  /** Without this field, the CLI of 0.10 refuses to restore users with rules, or with the role backup. */
   readonly takes_rules?: true;
 }
 

@@ -9,7 +9,6 @@ import { ScratchDisk, type ScratchStore } from '../../shared/files/scratch-disk.
 import type { DifferenceKind } from '../../shared/key-comparison.js';
 import { RETRY_TIMEOUT_MS, withRetries } from '../../shared/retries.js';
 import type { BackupChain } from '../backup-chain.js';
-import { readItems } from '../format/items.js';
 import { compareSaved, savedItems } from './saved-comparison.js';
 
 /** Resolves when there is room for the next key. */
@@ -44,11 +43,8 @@ export class KeptKeys implements RestoringClient, AsyncDisposable {
 
   async restoreItems(...[keyspace, items, options]: Parameters<KvorumClient['restoreItems']>): Promise<RestoredItems> {
     const restored = await this.#client.restoreItems(keyspace, items, { ...options, missing: true });
-    if ((restored.kept ?? 0) === 0) return restored;
-    // A replica of 0.9 only counts, so any key of the frame may be a kept one.
-    const keys =
-      restored.keptKeysBase64?.map((name) => Buffer.from(name, 'base64').toString('latin1')) ??
-      Array.from(readItems(items), ({ key }) => key);
+    const keys = (restored.keptKeysBase64 ?? []).map((name) => Buffer.from(name, 'base64').toString('latin1'));
+    if (keys.length === 0) return restored;
     this.#keyspaces.add(keyspace);
     for (const key of keys) {
       this.#names.push(`${keyspace}/${key}`);

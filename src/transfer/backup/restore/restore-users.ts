@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { sameGrant } from '../../../access/grants.js';
 import { hashToken, mintToken } from '../../../access/secrets.js';
-import { needsRulesLevel, managesUsers, type Token, type User } from '../../../access/users.js';
+import { managesUsers, type Token, type User } from '../../../access/users.js';
 import { checkedUsers, savedUser, type SavedUsers } from '../format/access.js';
 import type { BackupHead } from '../format/documents.js';
 import type { ClusterSettings } from '../format/settings.js';
@@ -54,14 +54,7 @@ export function planUsers(
       return none(`The users of the backup (${namesOf(access.users)}) are not restored; --users adds them. ${OPEN}`);
     return wanted === undefined && isWhole ? none(...leftOut(target.access, access)) : none();
   }
-  const plan = missingIn(target.access, access);
-  const { takes_denials: takesDenials = false, takes_rules: takesRules = false } = target.access;
-  const restricted = plan.users.filter(
-    (user) => (user.denied !== undefined && !takesDenials) || (needsRulesLevel(user) && !takesRules),
-  );
-  if (restricted.length === 0) return plan;
-  const detail = `These users are denied commands or channels, or have the role backup, which this cluster cannot enforce: ${namesOf(restricted)}. Upgrade all its replicas, or go without users by --no-users`;
-  throw new KvorumError('unsupported_operation', detail);
+  return missingIn(target.access, access);
 }
 
 /** The warning about the users and tokens that `--users` would add, if there are any. */

@@ -7,7 +7,6 @@ import { assertDefined } from '../../../../src/base/assert.js';
 import { checkedUsers, savedUser } from '../../../../src/transfer/backup/format/access.js';
 import { openRespSession } from '../../../fixtures/resp-session.js';
 import { accessWith, tokenOf, USERS, userWith } from '../../../fixtures/users.js';
-import { VirtualCluster } from '../../../fixtures/virtual-cluster.js';
 import { connectTo, startVirtualRedis, type VirtualSocket } from '../../../fixtures/virtual-redis.js';
 
 const PASSWORD = 'correct-horse';
@@ -259,13 +258,4 @@ t.test('rules hold in transactions and scripts, and a subscriber ends with its c
       t.matchStrict(await ask(`EVAL redis.call(${call}) 0`), [/^-ERR ACL failure in script/], call);
     t.strictSame(await ask("EVAL return(redis.call('set','k','v')) 0"), ['+OK']);
   }
-});
-
-t.test('no user gets rules while a replica would ignore them', async (t) => {
-  const cluster = await VirtualCluster.start(t, { setup: (id) => (id === 'n3' ? { release: { level: 8 } } : {}) });
-  await cluster.sleep(3000);
-  const { users } = assertDefined(cluster.node('n1').router.system, 'a keyspace votes');
-  await users.add(USERS, []);
-  for (const rules of [{ channels: [] }, { commands: ['-@all'] }])
-    await t.rejects(users.add([{ ...userWith('app'), ...rules }], []), /needs feature level 9.* Down or older: n3/);
 });

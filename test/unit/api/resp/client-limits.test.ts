@@ -198,7 +198,6 @@ t.test(
     const { open, pubsub } = await start(t);
     const waiting: (() => void)[] = [];
     pubsub.peers = {
-      withoutEvents: new Set(),
       onSubscriptions: () => undefined,
       whenDelivered: () => false,
       publish: () => undefined,

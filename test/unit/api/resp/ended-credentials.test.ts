@@ -4,7 +4,6 @@ import { hashPassword } from '../../../../src/access/secrets.js';
 import { assertDefined } from '../../../../src/base/assert.js';
 import type { UserControl } from '../../../../src/replica/system-control.js';
 import { PASSWORD, tokenOf, userWith } from '../../../fixtures/users.js';
-import { VirtualCluster } from '../../../fixtures/virtual-cluster.js';
 import { connectTo, startVirtualRedis, type VirtualSocket } from '../../../fixtures/virtual-redis.js';
 
 const ADMIN = { role: 'admin' } as const;
@@ -46,17 +45,4 @@ t.test('a change closes the connections of the ended credentials, and no others'
     }
     if (users.known.users.length > 1) await users.delete('app');
   }
-});
-
-t.test('a new password names the replica of an older version, which closes no connection', async (t) => {
-  const cluster = await VirtualCluster.start(t, { setup: (id) => (id === 'n3' ? { release: { level: 8 } } : {}) });
-  await cluster.sleep(3000);
-  const { users } = assertDefined(cluster.node('n1').router.system, 'a keyspace votes');
-  await users.add([APP], []);
-  await users.grant('app', { role: 'read' });
-  await t.rejects(
-    users.replace('app', () => ({ ...APP, password: OTHER })),
-    { code: /^outcome_unknown$/, message: /Down or older: n3\. Send CLIENT KILL USER app/ },
-  );
-  t.strictSame(users.known.users[0]?.password, OTHER);
 });

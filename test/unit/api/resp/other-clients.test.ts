@@ -1,6 +1,5 @@
 /** CLIENT KILL, LIST, UNBLOCK and PAUSE treat the cluster as one server. */
 import t from 'tap';
-import { RELEASE_0_9 } from '../../../../src/base/releases.js';
 import { VirtualCluster } from '../../../fixtures/virtual-cluster.js';
 import { connectTo, redisOf, startVirtualRedis, type VirtualSocket } from '../../../fixtures/virtual-redis.js';
 
@@ -113,15 +112,6 @@ t.test('LIST leaves out a replica that shuts down, or is lost while it is asked'
   cluster.isolate('n3');
   await sleep(5000);
   t.equal(operator.take()[0]?.match(/\bid=/g)?.length, 1);
-});
-
-t.test('a replica of an older version is named, and left out of LIST', async (t) => {
-  const release = { protocol: RELEASE_0_9.protocol, level: RELEASE_0_9.level };
-  const cluster = await VirtualCluster.start(t, { setup: (id) => (id === 'n3' ? { release } : {}) });
-  const [operator] = connectAll(cluster);
-  t.equal((await ask(cluster, operator, 'CLIENT LIST')).match(/\bid=/g)?.length, 2);
-  for (const command of ['KILL USER default', 'PAUSE 1 WRITE'])
-    t.matchStrict(await ask(cluster, operator, `CLIENT ${command}`), /^-ERR .* by n3 \(it runs an older version\)/);
 });
 
 t.test('CONFIG SET reaches every replica of a cluster without a system group', async (t) => {

@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import t from 'tap';
 import { createPrng } from '../../../../src/base/prng.js';
-import { COMPARISONS_LEVEL, FORMAT_LEVEL, MERGE_LEVEL } from '../../../../src/kv/feature-level.js';
+import { FORMAT_LEVEL, MERGE_LEVEL } from '../../../../src/kv/feature-level.js';
 import { executionOf } from '../../../../src/lab/sim/checks/leaderless/truth.js';
 import { describeKey, describeValue } from '../../../../src/lab/sim/checks/merging/describe.js';
 import { MergeHistory } from '../../../../src/lab/sim/checks/merging/history.js';
@@ -27,13 +27,7 @@ function check(seed: number): number {
     const leveled = commands.map((each) =>
       each.calls ? { ...each, calls: { ...each.calls, level: FORMAT_LEVEL } } : each,
     );
-    try {
-      member.run(...leveled);
-    } catch (error) {
-      // A refused batch is not logged, so the history goes on without it.
-      if (member.level < COMPARISONS_LEVEL && String(error).includes('GT or LT merges from feature level')) return;
-      throw error;
-    }
+    member.run(...leveled);
     const dot = { origin, seq: kv.vector.get(origin) ?? 0 };
     const { payload, wallMs: nowMs } = group.batches.at(-1) ?? assert.fail();
     history.add({

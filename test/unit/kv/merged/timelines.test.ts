@@ -1,6 +1,6 @@
 /** The outcome of concurrent commands, and the size of what they leave. */
 import t from 'tap';
-import { COMPARISONS_LEVEL, FORMAT_LEVEL, MERGE_LEVEL } from '../../../../src/kv/feature-level.js';
+import { FORMAT_LEVEL, MERGE_LEVEL } from '../../../../src/kv/feature-level.js';
 import { Group, Member } from './members.js';
 
 /** What all have seen, what `a` and then `b` run without seeing each other, a read, and its reply. `b` wins ties. */
@@ -52,16 +52,15 @@ const COMPARING = ['zadd k 5 m', 'get k'].flatMap((before) =>
   ]),
 );
 
-t.test('a condition that cannot merge is refused, and so is a comparison while members may not know it', async (t) => {
+t.test('a condition that cannot merge is refused', async (t) => {
   const [member] = new Group().members;
   for (const line of ['zadd k nx 1 m', 'zadd k gt xx 1 m', 'zadd k incr nx 1 m', 'geoadd k xx 1 1 m', 'pexpire k 9 lt'])
     t.throws(() => member.run(line), /with (NX|XX|LT) needs one order/, line);
-  t.throws(() => new Group(COMPARISONS_LEVEL - 1).members[0].run('zadd k gt 1 m'), /from feature level 9/);
 });
 
 for (const timeline of [...TIMELINES, ...COMPARING]) {
   const [before, atA, atB, read, expected] = timeline;
-  const levelMin = COMPARING.some((each) => each === timeline) ? COMPARISONS_LEVEL : 0;
+  const levelMin = COMPARING.some((each) => each === timeline) ? FORMAT_LEVEL : 0;
   t.test(`after ${before}: ${atA} beside ${atB}`, async (t) => {
     for (const [way, level] of WAYS.filter(([, each]) => each >= levelMin)) {
       const group = new Group(level);

@@ -1,7 +1,7 @@
 import t from 'tap';
 import { contentOfChain, type NamedSummary } from '../../../../src/transfer/backup/chain-summary.js';
 
-const ACCESS = { realm: 'r', current: true, users: [{ name: 'ann' }], tokens: [] };
+const ACCESS = { current: true, users: [{ name: 'ann' }], tokens: [] };
 const FUNCTIONS = [{ name: 'shop', code_base64: '' }];
 
 function file(name: string, keyspaces: readonly string[], head: object): NamedSummary {

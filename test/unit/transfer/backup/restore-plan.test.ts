@@ -22,12 +22,12 @@ const ANN: User = { name: 'ann', password: PASSWORD, grants: [{ role: 'admin' }]
 const SHOP: User = { name: 'shop', password: null, grants: [{ role: 'write', keyspace: 'carts', prefix: 'a' }] };
 const TOKEN: Token = { id: 'abcdefgh', user: 'shop', hash: base64(32), createdMs: 1, expiresAtMs: null, label: 'web' };
 
-function access(realm: string | null, users: readonly User[], tokens: readonly Token[] = []): SavedAccess {
-  return { realm, current: true, users, tokens };
+function access(users: readonly User[], tokens: readonly Token[] = []): SavedAccess {
+  return { current: true, users, tokens };
 }
 
-const BACKUP = { protected: true, access: access('old', [ANN, SHOP], [TOKEN]) };
-const OPEN = { protected: false, access: access(null, []) };
+const BACKUP = { protected: true, access: access([ANN, SHOP], [TOKEN]) };
+const OPEN = { protected: false, access: access([]) };
 
 function plan(backup: Parameters<typeof planUsers>[0], more: Partial<UserCircumstances>): [string, string] {
   const circumstances = { wanted: undefined, isWhole: true, target: OPEN, ...more };
@@ -43,7 +43,7 @@ t.test('a restore adds the users, or says that the cluster stays open', async (t
   t.matchStrict(plan(BACKUP, { wanted: false }), staysOpen);
   t.matchStrict(plan({ protected: true }, {}), staysOpen, 'the users were left out');
   t.matchStrict(plan({}, {}), staysOpen, 'a backup of an earlier version');
-  t.strictSame(plan({ protected: false, access: access(null, []) }, {}), ['', '']);
+  t.strictSame(plan({ protected: false, access: access([]) }, {}), ['', '']);
   t.throws(() => plan({}, { wanted: true }), { code: exactly('usage') });
 });
 
@@ -53,12 +53,10 @@ t.test('a restore never drops the denials of a user', async (t) => {
   t.strictSame(checkedUsers([saved], []).users, [denied]);
   t.strictSame(saved.grants, [], 'a release that knows no denials finds no rights');
   t.throws(() => checkedUsers([{ ...SHOP, denied: ['get'] }], []), { code: exactly('bad_request') });
-  const backup = { protected: true, access: access('old', [ANN, denied], [TOKEN]) };
-  t.throws(() => plan(backup, {}), { code: exactly('unsupported_operation') });
-  const target = { ...OPEN, access: { ...OPEN.access, takes_denials: true } } as const;
-  t.strictSame(plan(backup, { target }), ['ann,shop,abcdefgh', '']);
+  const backup = { protected: true, access: access([ANN, denied], [TOKEN]) };
+  t.strictSame(plan(backup, {}), ['ann,shop,abcdefgh', '']);
   const having = (user: User): Partial<UserCircumstances> => ({
-    target: { protected: true, access: access('new', [ANN, user]) },
+    target: { protected: true, access: access([ANN, user]) },
     wanted: true,
   });
   t.strictSame(plan(backup, having(saved)), ['abcdefgh', '']);
@@ -70,34 +68,27 @@ t.test('nor its ACL rules', async (t) => {
   const saved = JSON.parse(JSON.stringify(savedUser(ruled))) as User;
   t.strictSame(checkedUsers([saved], []).users, [ruled]);
   t.strictSame([saved.grants, 'restricted' in saved], [[], false], 'a release that knows no rules finds no rights');
-  const backup = { protected: true, access: access('old', [ANN, ruled]) };
-  const target = { ...OPEN, access: { ...OPEN.access, takes_denials: true } } as const;
-  t.throws(() => plan(backup, { target }), { code: exactly('unsupported_operation') });
-  t.strictSame(plan(backup, { target: { ...target, access: { ...target.access, takes_rules: true } } }), [
-    'ann,shop',
-    '',
-  ]);
+  const backup = { protected: true, access: access([ANN, ruled]) };
+  t.strictSame(plan(backup, {}), ['ann,shop', '']);
 });
 
 t.test('users that exist stay as they are', async (t) => {
   const ann = { ...ANN, password: { ...PASSWORD, hash: base64(32, 2) } };
-  const target = { protected: true, access: access('new', [ann]) };
+  const target = { protected: true, access: access([ann]) };
   t.matchStrict(plan(BACKUP, { target, wanted: true }), [/^shop,abcdefgh$/, /keep their passwords: ann/]);
-  const stronger = { protected: true, access: access('new', [ANN, { ...SHOP, grants: ANN.grants }]) };
+  const stronger = { protected: true, access: access([ANN, { ...SHOP, grants: ANN.grants }]) };
   t.matchStrict(plan(BACKUP, { target: stronger, wanted: true }), [/^$/, /tokens are not restored: shop/]);
 });
 
 t.test('a cluster that has users gets none without --users, and is told which', async (t) => {
-  for (const realm of ['old', 'new']) {
-    const having = (...users: User[]): UserCircumstances['target'] => ({
-      protected: true,
-      access: access(realm, users),
-    });
-    const both = /so the users shop and 1 tokens of shop are not restored; --users adds them/;
-    t.matchStrict(plan(BACKUP, { target: having(ANN) }), [/^$/, both]);
-    t.matchStrict(plan(BACKUP, { target: having(ANN, SHOP) }), [/^$/, /so 1 tokens of shop are not restored/]);
-    t.strictSame(plan(BACKUP, { target: having(ANN), wanted: true }), ['shop,abcdefgh', '']);
-  }
+  const having = (...users: User[]): UserCircumstances['target'] => ({
+    protected: true,
+    access: access(users),
+  });
+  const both = /so the users shop and 1 tokens of shop are not restored; --users adds them/;
+  t.matchStrict(plan(BACKUP, { target: having(ANN) }), [/^$/, both]);
+  t.matchStrict(plan(BACKUP, { target: having(ANN, SHOP) }), [/^$/, /so 1 tokens of shop are not restored/]);
+  t.strictSame(plan(BACKUP, { target: having(ANN), wanted: true }), ['shop,abcdefgh', '']);
   t.strictSame(plan(BACKUP, { target: BACKUP }), ['', ''], 'nothing is left out');
 });
 

@@ -2,7 +2,6 @@ import t from 'tap';
 import type { ReplicaId } from '../../../../src/base/brand.js';
 import { encodeFrames } from '../../../../src/wire/codec.js';
 import type { HelloAnswer } from '../../../../src/wire/handshake.js';
-import type { Envelope } from '../../../../src/transport/transport.js';
 import { exactly } from '../../../fixtures/patterns.js';
 import { until } from '../../../fixtures/until.js';
 import { ACCEPTED, at, FAST, heartbeat, N1, N2, node, rawListener, RawPeer } from './harness.js';
@@ -91,31 +90,6 @@ t.test('an answer from another replica is refused', async (t) => {
     t.strictSame(a.recorder.links, [], reason);
     await a.transport.close();
   }
-});
-
-t.test('a peer of an older version gets only messages that it knows, and keeps its connection', async (t) => {
-  const old = await node(t, N1, { peers: [at(1, N2)], versions: { min: 3, max: 14 } });
-  const a = await node(t, N2, { peers: [at(old.port, N1)] });
-  await a.recorder.until(() => a.transport.isUp(N1));
-  const request = {
-    group: '~numbers/0',
-    message: { type: 'numberClaims', from: N2, to: N1, claims: [] },
-  } as unknown as Envelope;
-  t.equal(a.transport.send(N1, [request]), false, 'no claims');
-  t.equal(a.transport.send(N1, [request, heartbeat(N2, N1, 1), request]), true);
-  a.transport.send(N1, [heartbeat(N2, N1, 2)]);
-  await old.recorder.until(() => old.recorder.frames.length === 2);
-  t.strictSame(
-    old.recorder.frames.map(({ envelopes }) => envelopes.map(({ message }) => message.type)),
-    [['heartbeat'], ['heartbeat']],
-  );
-  t.matchStrict(a.transport.status()[0], { closedBy: { too_new: 2 }, connected: true });
-  const b = await node(t, 'n3' as ReplicaId, { peers: [at(1, N2)] });
-  a.transport.setPeers([at(b.port, 'n3' as ReplicaId)]);
-  await a.recorder.until(() => a.transport.isUp('n3' as ReplicaId));
-  const newer = { ...request, message: { ...request.message, to: 'n3' as ReplicaId } };
-  t.equal(a.transport.send('n3' as ReplicaId, [newer]), true);
-  await b.recorder.until(() => b.recorder.frames.length === 1);
 });
 
 t.test('no answer to the Hello', async (t) => {

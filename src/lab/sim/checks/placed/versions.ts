@@ -10,7 +10,7 @@ import { decodeRequest } from '../../../../replica/routing/forwarding/request.js
 import { Violation, type Observer, type SimProcess } from '../../world/types.js';
 
 /** The protocol versions that introduced message types after the previous release, stated apart from the product's gates. */
-const MESSAGES_SINCE: Readonly<Partial<Record<EngineMessage['type'], number>>> = { numberClaims: 15 };
+const MESSAGES_SINCE: Readonly<Partial<Record<EngineMessage['type'], number>>> = {};
 
 /**
  * Checks rolling upgrades: the feature level never falls, it rises only once every replica has started with a release

@@ -27,7 +27,7 @@ export interface AddressChangeGuardOptions {
   readonly prng: Prng;
   readonly leadership: Leadership;
   readonly members: ReadonlyMap<GroupId, AnyMember>;
-  readonly transport: Pick<Transport, 'isUp' | 'versionOf'>;
+  readonly transport: Pick<Transport, 'isUp'>;
   /** The cluster's voters; none without a system group. */
   voters(): readonly ReplicaId[];
   /** See DeclaredGroups.droppedGroup. */

@@ -27,28 +27,6 @@ t.test('SET … IFNE and DELEX are the conditional writes of Redis', async (t) =
   ]);
 });
 
-t.test('ZADD waits until the feature level of a starting replica has settled, and SET does not', async (t) => {
-  const { client, expect, router } = await openRespSession(t, { featureLevel: 8 });
-  const level = { current: 8, waitsFor: [], settling: null as Promise<void> | null };
-  let settle = (): void => undefined;
-  level.settling = new Promise((resolve) => (settle = resolve));
-  Object.assign(router, { featureLevel: level });
-  await expect([
-    ['SET k a NX EX 100', OK],
-    ['SET k b IFEQ a', OK],
-  ]);
-  const waited = new Promise<void>((resolve) => {
-    const { settling } = level;
-    Object.defineProperty(level, 'settling', { get: () => (resolve(), level.current === 8 ? settling : null) });
-  });
-  const reply = client.ask('ZADD', 'z', 'GT', '1', 'm');
-  await waited;
-  t.equal(router.defaultKeyspace.store.size, 1);
-  level.current = router.defaultKeyspace.featureLevel = 9;
-  settle();
-  t.equal(await reply, ':1\r\n');
-});
-
 t.test('INFO counts expired fields, and the hashes that have expiring ones', async (t) => {
   const { expect, router } = await openRespSession(t);
   router.defaultKeyspace.expiredFields = 3;

@@ -25,14 +25,13 @@ interface Case {
   readonly own?: Answer;
   /** The answer of the last voter; null if it is down. */
   readonly last?: Answer | null;
-  readonly level?: number;
   readonly caughtUp?: boolean;
   readonly isChanging?: boolean;
 }
 
 /** The voters with which the replica begins the system group after a round of answers; null if it does not. */
 function begunWith({ self = 'n4', voters = 'n4 n5 n6', removed = 'n1 n2 n3', own = {}, ...rest }: Case): unknown {
-  const { caughtUp = true, isChanging = false, last = {}, level = 9 } = rest;
+  const { caughtUp = true, isChanging = false, last = {} } = rest;
   const membership = { ...votersOnly(idsOf(voters)), removed: idsOf(removed) };
   const memberships = { committed: { index: 7, membership }, latest: { index: isChanging ? 8 : 7, membership } };
   let begun: Membership | undefined;
@@ -45,7 +44,6 @@ function begunWith({ self = 'n4', voters = 'n4 n5 n6', removed = 'n1 n2 n3', own
     firstKeyspace: { member: { caughtUp, memberships } as unknown as RaftMember },
     prng: createPrng(1),
     logger: silentLogger,
-    level: () => level,
     isRebuilding: () => own.isSound === false,
     send: (message) => sent.push(message),
   });
@@ -87,7 +85,6 @@ t.test('no replica begins a system group that may exist, or that another one may
     'this replica is being rebuilt': { own: { isSound: false } },
     'the founders are a majority': { self: 'n1', voters: 'n1 n2 n4', removed: 'n3', own: { founders: FOUNDERS } },
     'only a peer knows that': { self: 'a', voters: 'a n1 n2', removed: 'n3', last: { founders: FOUNDERS } },
-    'a voter may run 0.9': { level: 8 },
     'the membership may be outdated': { caughtUp: false },
     'the membership is changing': { isChanging: true },
   };

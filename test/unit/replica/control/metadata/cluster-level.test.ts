@@ -12,7 +12,7 @@ import { add, change, REPLICAS } from '../members/support.js';
 
 const [N1, N2, N3, N4] = ['n1', 'n2', 'n3', 'n4'].map(replicaId) as [ReplicaId, ReplicaId, ReplicaId, ReplicaId];
 
-/** The surroundings of n1, whose build supports level 11. */
+/** The surroundings of n1, whose build supports level 12. */
 class World {
   members = [N1, N2, N3];
   role: 'leader' | 'follower' | null = 'follower';
@@ -29,7 +29,7 @@ class World {
     };
     this.level = new ClusterLevel({
       self: N1,
-      supported: 11,
+      supported: 12,
       storage,
       transport: { isUp: (peer) => this.up.has(peer) },
       clock: { monotonicMs: () => this.nowMs, wallMs: () => this.nowMs },
@@ -53,84 +53,84 @@ class World {
 }
 
 t.test('the level follows the oldest member, and each rise is recorded', async (t) => {
-  const world = new World().connect(N2, 12).connect(N3, 8);
-  t.strictSame([world.check(), world.level.waitsFor], [8, [N3]]);
-  t.equal(world.connect(N3, 10).check(), 10);
-  t.strictSame([world.connect(N3, 12).check(), world.level.waitsFor], [11, []]);
-  t.strictSame(world.recorded, [8, 10, 11]);
+  const world = new World().connect(N2, 13).connect(N3, 9);
+  t.strictSame([world.check(), world.level.waitsFor], [9, [N3]]);
+  t.equal(world.connect(N3, 11).check(), 11);
+  t.strictSame([world.connect(N3, 13).check(), world.level.waitsFor], [12, []]);
+  t.strictSame(world.recorded, [9, 11, 12]);
 });
 
 t.test('a new directory writes at the lowest level, and states none until all members have been up', async (t) => {
-  const world = new World().connect(N2, 8);
+  const world = new World().connect(N2, 9);
   const stated = world.level.handshake();
-  t.strictSame([world.check(), stated.current, world.level.isRecorded], [8, 0, false]);
-  t.strictSame([world.connect(N3, 8).check(), stated.current, world.level.isRecorded], [8, 8, true]);
+  t.strictSame([world.check(), stated.current, world.level.isRecorded], [9, 0, false]);
+  t.strictSame([world.connect(N3, 9).check(), stated.current, world.level.isRecorded], [9, 9, true]);
 });
 
 t.test('a peer that was held at a lower level does not lower the record', async (t) => {
-  const world = new World().connect(N2, 8, 3);
-  t.strictSame([world.check(), world.recorded], [8, [8]]);
+  const world = new World().connect(N2, 9, 3);
+  t.strictSame([world.check(), world.recorded], [9, [9]]);
 });
 
 t.test('a member that is down blocks the rise, whatever it supported before', async (t) => {
-  const world = new World().connect(N2, 11).connect(N3, 11);
+  const world = new World().connect(N2, 12).connect(N3, 12);
   world.up.delete(N3);
   world.role = 'leader';
-  t.strictSame([world.check(), world.level.waitsFor], [8, [N3]]);
+  t.strictSame([world.check(), world.level.waitsFor], [9, [N3]]);
   world.members = [N1, N2];
-  t.equal(world.check(), 11, 'until it is removed');
+  t.equal(world.check(), 12, 'until it is removed');
 });
 
 t.test('an outdated membership, or an old replica that is about to join, blocks the rise', async (t) => {
-  const world = new World().connect(N2, 11).connect(N3, 11);
+  const world = new World().connect(N2, 12).connect(N3, 12);
   world.role = null;
-  t.equal(world.check(), 8);
+  t.equal(world.check(), 9);
   world.role = 'follower';
-  t.equal(world.connect(N4, 9).check(), 9);
+  t.equal(world.connect(N4, 10).check(), 10);
 });
 
 t.test('a new cluster and a single replica do not wait for a leader', async (t) => {
-  const world = new World().connect(N2, 11).connect(N3, 11);
+  const world = new World().connect(N2, 12).connect(N3, 12);
   world.role = null;
   world.up.clear();
   world.level.onBootstrapped([]);
-  t.equal(world.level.current, 8, 'a replica that joins has met no first replicas');
+  t.equal(world.level.current, 9, 'a replica that joins has met no first replicas');
   world.level.onBootstrapped(world.members);
-  t.equal(world.level.current, 11);
+  t.equal(world.level.current, 12);
   const single = Object.assign(new World(), { members: [N1], role: null });
-  t.equal(single.check(), 11);
+  t.equal(single.check(), 12);
 });
 
 t.test('a rise is learned from an applied entry or from a member, not from a stranger', async (t) => {
   const world = new World();
-  t.equal(world.connect(N4, 11, 11).check(), 8);
-  world.level.onApplied(9);
-  t.equal(world.check(), 9);
-  t.equal(world.connect(N2, 11, 10).check(), 10);
+  t.equal(world.connect(N4, 12, 12).check(), 9);
+  world.level.onApplied(10);
+  t.equal(world.check(), 10);
+  t.equal(world.connect(N2, 12, 11).check(), 11);
 });
 
 t.test('without storage the leader does not wait for a member that is down', async (t) => {
-  const world = new World({ hasStorage: false }).connect(N2, 11);
-  t.equal(world.check(), 8);
+  const world = new World({ hasStorage: false }).connect(N2, 12);
+  t.equal(world.check(), 9);
   world.role = 'leader';
-  t.equal(world.check(), 11);
+  t.equal(world.check(), 12);
 });
 
 t.test("replicas do not connect if one lacks the other's level", async (t) => {
-  const world = new World({ featureLevel: 10 });
+  const world = new World({ featureLevel: 11 });
   const { level } = world;
   const handshake = level.handshake();
-  t.equal(handshake.conflictWith(N2, { current: 0, supported: 10 }), null);
+  t.equal(handshake.conflictWith(N2, { current: 0, supported: 11 }), null);
   t.matchStrict(
-    handshake.conflictWith(N3, { current: 12, supported: 12 }),
-    /n3 is at feature level 12.* n1 supports levels up to 11/,
+    handshake.conflictWith(N3, { current: 13, supported: 13 }),
+    /n3 is at feature level 13.* n1 supports levels up to 12/,
   );
   t.matchStrict(
-    handshake.conflictWith(N4, { current: 9, supported: 9 }),
-    /n1 is at feature level 10.* start n4 with the version/,
+    handshake.conflictWith(N4, { current: 10, supported: 10 }),
+    /n1 is at feature level 11.* start n4 with the version/,
   );
-  t.matchStrict(level.refusalOf(N4), /supports levels up to 9/);
-  handshake.conflictWith(N4, { current: 9, supported: 10 });
+  t.matchStrict(level.refusalOf(N4), /supports levels up to 10/);
+  handshake.conflictWith(N4, { current: 10, supported: 11 });
   t.equal(level.refusalOf(N4), null, 'an upgrade ends the refusal');
   world.nowMs += 60_000;
   t.equal(level.refusalOf(N3), null, 'and so does time');
@@ -139,23 +139,23 @@ t.test("replicas do not connect if one lacks the other's level", async (t) => {
 t.test('the level is settled by a rise, by a peer that rules one out, or by the time', async (t) => {
   const [raised, blocked, alone] = [new World(), new World(), new World()];
   const waits = [raised, blocked, alone].flatMap(({ level }) => level.settling ?? []);
-  raised.connect(N2, 11).connect(N3, 11);
+  raised.connect(N2, 12).connect(N3, 12);
   alone.level.tick(4999);
   t.strictSame([waits.length, raised.level.settling === null, alone.level.settling === null], [3, false, false]);
   raised.check();
-  blocked.connect(N2, 8);
+  blocked.connect(N2, 9);
   alone.level.tick(5000);
   await Promise.all(waits);
   t.strictSame(
-    [raised, blocked, alone, new World({ featureLevel: 11 })].map(({ level }) => level.settling),
+    [raised, blocked, alone, new World({ featureLevel: 12 })].map(({ level }) => level.settling),
     [null, null, null, null],
   );
 });
 
 t.test('a data directory of a higher level is refused', async (t) => {
-  t.throws(() => new World({ featureLevel: 12 }), {
+  t.throws(() => new World({ featureLevel: 13 }), {
     code: exactly('data_dir_newer'),
-    message: /n1 is at feature level 12.* up to 11/,
+    message: /n1 is at feature level 13.* up to 12/,
   });
 });
 

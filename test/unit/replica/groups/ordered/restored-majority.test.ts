@@ -2,7 +2,7 @@
 import t, { type Test } from 'tap';
 import { assert, assertDefined } from '../../../../../src/base/assert.js';
 import { groupId } from '../../../../../src/base/brand.js';
-import { RELEASE_0_9 } from '../../../../../src/base/releases.js';
+import { PREVIOUS_RELEASE } from '../../../../../src/base/releases.js';
 import type { Raft } from '../../../../../src/engines/raft/index.js';
 import type { RaftMember } from '../../../../../src/replica/groups/raft/member.js';
 import type { SemisyncMember } from '../../../../../src/replica/groups/semisync/member.js';
@@ -152,7 +152,7 @@ for (const engine of ['raft', 'semisync']) {
   }
 
   t.test(`${engine}: an upgraded cluster is protected`, async (t) => {
-    let setup: ReplicaSetup = { release: { level: RELEASE_0_9.level } };
+    let setup: ReplicaSetup = { release: { level: PREVIOUS_RELEASE.level } };
     const cluster = await start(t, keyspace, () => setup);
     setup = {};
     for (const id of cluster.ids) {

@@ -18,9 +18,9 @@ function appendOf(command: Command): object {
 
 t.test('the feature level neither passes the release of a stopped replica nor falls', async (t) => {
   const checks = new VersionChecks(() => [processOf(PREVIOUS_RELEASE)]);
-  checks.onTurn(processOf(CURRENT_RELEASE, 8));
-  t.throws(() => checks.onTurn(processOf(CURRENT_RELEASE, 7)), /level-never-falls/);
-  t.throws(() => checks.onTurn(processOf(CURRENT_RELEASE, 9)), /level-supported/);
+  checks.onTurn(processOf(CURRENT_RELEASE, PREVIOUS_RELEASE.level));
+  t.throws(() => checks.onTurn(processOf(CURRENT_RELEASE, PREVIOUS_RELEASE.level - 1)), /level-never-falls/);
+  t.throws(() => checks.onTurn(processOf(CURRENT_RELEASE, CURRENT_RELEASE.level)), /level-supported/);
 });
 
 t.test('a data directory that returns after its replacement is held to its own level', async (t) => {
@@ -36,9 +36,8 @@ t.test('a message is unreadable for the releases before the one that introduced 
   const releases = [PREVIOUS_RELEASE, CURRENT_RELEASE];
   const firstReaders: readonly (readonly [object, Release])[] = [
     [{ type: 'readRoundRequest' }, PREVIOUS_RELEASE],
-    [appendOf({ operations: [], level: 8 }), PREVIOUS_RELEASE],
-    [appendOf({ operations: [], level: 9 }), CURRENT_RELEASE],
-    [{ type: 'numberClaims' }, CURRENT_RELEASE],
+    [appendOf({ operations: [], level: PREVIOUS_RELEASE.level }), PREVIOUS_RELEASE],
+    [appendOf({ operations: [], level: CURRENT_RELEASE.level }), CURRENT_RELEASE],
   ];
   for (const [message, first] of firstReaders) {
     for (const release of releases) {
