@@ -9,7 +9,7 @@ import type { RevertTarget, RewindStep } from '../transfer/revert/target.js';
 import { archiveViews } from './archive-status.js';
 import { readOf, submitted } from './resp/keyspace-promises.js';
 
-/** The time for which one request hurries the archivers. It spans a short rewind. */
+/** The time for which a hurried archiver polls quickly, and so answers the next hurry sooner. It spans a short rewind. */
 const HURRY_MS = 3000;
 
 /** Throws unless the cluster can undo and rewind. */

@@ -4,6 +4,7 @@ import type { Author } from '../base/author.js';
 import { isKvorumError, KvorumError } from '../base/errors/error.js';
 import { LIMITS } from '../base/limits.js';
 import { valueOf } from '../commands/arguments.js';
+import { budgetRefusal } from '../commands/budget.js';
 import { loadCall } from '../commands/chunks.js';
 import { isUnmet } from '../commands/private-calls.js';
 import { isError } from '../commands/replies.js';
@@ -120,8 +121,7 @@ export class RevertWrites {
       if (failure === undefined) return 'done';
       if (isUnmet(failure)) return 'changed';
       if (failure.error === CHUNKS_LOST.error) return 'lost';
-      // A request that exceeds the leader's budget has that error for each call.
-      if (replies.length > 1 && replies.every(isError)) return 'too_large';
+      if (budgetRefusal(replies) !== null) return 'too_large';
       throw new KvorumError('command_failed', failure.error);
     } catch (error) {
       const outcome = isKvorumError(error) ? REFUSED[error.code] : undefined;
@@ -152,7 +152,9 @@ export class RevertWrites {
         id: loadIdOf(this.#mode.load, key),
         replaces: true,
       });
-      const outcome = loadOutcomeOf(await write(load.commandOf(chunk), false), 'a collection');
+      const result = await write(load.commandOf(chunk), false);
+      if (budgetRefusal(result.replies ?? []) !== null) return 'too_large';
+      const outcome = loadOutcomeOf(result, 'a collection');
       if (outcome === 'expired') await write({ operations: [{ op: 'delete', key }] }, true);
       if (!(outcome instanceof KvorumError)) continue;
       if (outcome.code === 'collection_incomplete') return 'lost';

@@ -1,3 +1,6 @@
+import { once } from 'node:events';
+import { createServer, request, type ServerResponse } from 'node:http';
+import type { AddressInfo } from 'node:net';
 import { Queue, Worker } from 'bullmq';
 import t from 'tap';
 import { connect } from '../../src/client/client.js';
@@ -6,7 +9,7 @@ import { withOpenArchive } from '../../src/transfer/revert/cluster/open-archive.
 import { rewind } from '../../src/transfer/revert/rewind.js';
 import { choose } from '../../src/transfer/archive/cluster/archived-backup.js';
 import type { RevertTarget } from '../../src/transfer/revert/target.js';
-import { paste, run } from '../cli/program.js';
+import { paste, run, Server } from '../cli/program.js';
 import { IS_LONG } from '../fixtures/effort.js';
 import { retryUntil, until } from '../fixtures/until.js';
 import { ArchivedCluster } from './archived-cluster.js';
@@ -202,6 +205,41 @@ t.test('restore --rewind', async (t) => {
     await t.rejects(rewindTo(moment, '--keyspace', 'feed'), /unfinished/);
     t.hasStrict(await paste(advice), { exit: 0 });
     t.strictSame(await Promise.all(['p:1', 'p:2', 'q:1'].map((key) => redis.get(key))), ['old', null, 'new']);
+  });
+
+  await t.test('an error or Ctrl-C in the pause names the commands that open the keyspace', async (t) => {
+    await redis.set('r:1', 'old');
+    const moment = await site.moment();
+    await redis.set('r:1', 'new');
+    let onKeys: ((response: ServerResponse) => void) | null = null;
+    const gateway = createServer((incoming, response) => {
+      const { headers, method, url = '' } = incoming;
+      if (onKeys !== null && url.startsWith('/admin/revert/keys')) return onKeys(response);
+      const onward = request(site.node + url, { headers, method }, (answer) =>
+        answer.pipe(response.writeHead(answer.statusCode ?? 500, answer.headers)),
+      );
+      incoming.pipe(onward);
+    }).listen(0, '127.0.0.1');
+    await once(gateway, 'listening');
+    t.teardown(() => gateway.close().closeAllConnections());
+    const node = `http://127.0.0.1:${(gateway.address() as AddressInfo).port}`;
+    const words = [target, '--at', moment, '--rewind', '--keyspace', 'default', '--node', node];
+    const advised = (text: string): string[] => [...text.matchAll(/`(kvorum .*?)`/g)].map(([, line = '']) => line);
+
+    const problem = JSON.stringify({ code: 'bad_request', status: 400, detail: 'No keys today' });
+    onKeys = (response) => response.writeHead(400, { 'content-type': 'application/problem+json' }).end(problem);
+    const failed = await run(['restore', ...words]);
+    t.matchStrict(failed, { exit: 5, stderr: /No keys today.*\nThe rewind has left default closed/ });
+    t.hasStrict(await paste(advised(failed.stderr)[1] ?? ''), { stdout: 'reopened default\n' });
+    t.equal(await redis.get('r:1'), 'new');
+
+    const stopped = new Server(words, {}, undefined, 'restore');
+    onKeys = () => stopped.signal('SIGINT');
+    await stopped.ended();
+    t.matchStrict(stopped.stderr, /^stopped by SIGINT\. The rewind has left default closed/m);
+    onKeys = null;
+    t.hasStrict(await paste(advised(stopped.stderr)[0] ?? ''), { exit: 0 });
+    t.equal(await redis.get('r:1'), 'old');
   });
 
   await t.test('archive show prints the rewind of a flush', async (t) => {

@@ -76,6 +76,14 @@ export const TOOL_ERRORS = {
     retry: 'never',
     help: 'A cluster runs one rewind at a time. kvorum doctor names an unfinished one.',
   },
+  rewind_unfinished: {
+    title: 'A rewind has failed while its keyspaces are closed',
+    http: 503,
+    resp: 'ERR',
+    exit: 5,
+    retry: 'never',
+    help: 'Mend the cause, and repeat the rewind. Until then, or until kvorum keyspace reopen, the keyspaces serve no client.',
+  },
   data_left_out: {
     title: 'Some data could not be carried over',
     http: 400,

@@ -1,15 +1,16 @@
 /** `kvorum restore --rewind`. */
 import type { Command } from 'commander';
 import { KvorumError } from '../../base/errors/error.js';
+import { failureOf } from '../../base/errors/failure.js';
 import { utcText } from '../../base/time-text.js';
 import { isArchive } from '../../transfer/archive/cluster/sources.js';
 import { withOpenArchive } from '../../transfer/revert/cluster/open-archive.js';
 import { rewindCluster } from '../../transfer/revert/cluster/rewind-cluster.js';
-import { rewindLine } from '../../transfer/revert/rewind-text.js';
+import { rewindLine, waysOutText, type Unfinished } from '../../transfer/revert/rewind-text.js';
 import type { RewoundKeyspace } from '../../transfer/revert/rewind.js';
 import { KeyActionPrinter } from '../output/key-actions.js';
 import { ProgressLine } from '../output/progress-line.js';
-import { connectedLine } from '../pasted-command.js';
+import { connectedLine, connectedText } from '../pasted-command.js';
 import { clientOf, wantsJson } from './client-command.js';
 
 /** The timeout of one request, including retries while the replica is busy. */
@@ -38,22 +39,12 @@ export async function runRewind(
   command.setOptionValue('keyspace', undefined); // The client would take the list for its own keyspace.
   command.setOptionValue('clientName', 'kvorum-rewind');
   using client = clientOf(command, REQUEST_MS);
-  let compared = 0;
-  const options = {
-    isDryRun,
-    onKey: printer.onKey,
-    warn: printer.warn,
-    onCompared: (keys: number) => {
-      compared += keys;
-      progress.show(() => `compared ${compared} keys`);
-    },
-    onClosing: (names: readonly string[]) =>
-      progress.line(`closing ${names.join(', ')}. If this command fails now, repeat it: they may stay closed`),
-  };
+  const closed = new ClosedKeyspaces(command, progress);
+  const options = { isDryRun, onKey: printer.onKey, warn: printer.warn, onClosed: closed.set };
   const { target, ...rewound } = await withOpenArchive(address, progress, async (open) => ({
     ...(await rewindCluster(client, open, { atMs, keyspaces, prefix }, options)),
     target: open.tail.target.address,
-  }));
+  })).catch(closed.fail);
   const { abandonedMs, pauseMs } = rewound;
   const names = rewound.keyspaces.map(({ keyspace }) => keyspace);
   const back = abandonedMs === null ? null : rewindLine({ target, atMs: abandonedMs, keyspaces: names, prefix });
@@ -73,6 +64,32 @@ export async function runRewind(
     },
     lines.join('\n'),
   );
+}
+
+/** Says how to open the keyspaces if an error or a signal ends the command while they are closed. */
+class ClosedKeyspaces {
+  #advice: string | null = null;
+
+  constructor(command: Command, progress: ProgressLine) {
+    for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
+      process.once(signal, () => {
+        if (this.#advice !== null) progress.line(connectedText(command, `stopped by ${signal}. ${this.#advice}`));
+        // The listener that removes the temporary stores ends the process, once it is the last one.
+        if (process.listenerCount(signal) === 0) process.kill(process.pid, signal);
+      });
+    }
+  }
+
+  readonly set = (rewind: Unfinished | null): void => {
+    this.#advice =
+      rewind && `The rewind has left ${rewind.keyspaces.join(', ')} closed. To finish, ${waysOutText(rewind)}`;
+  };
+
+  readonly fail = (error: unknown): never => {
+    const { code, message } = failureOf(error);
+    if (this.#advice === null || code === 'rewind_superseded') throw error;
+    throw new KvorumError('rewind_unfinished', `${message} (${code})\n${this.#advice}`, { cause: error });
+  };
 }
 
 function lineOf({ deleted, isCreated, keyspace, restored }: RewoundKeyspace): string {

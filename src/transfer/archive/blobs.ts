@@ -61,18 +61,32 @@ export async function* readBlob(target: ArchiveTarget, blob: Blob): AsyncGenerat
 }
 
 /** The requests that wait for a bucket at the same time. Each holds an object, which usually has up to 8 MiB. */
-const READ_AHEAD = 4;
+const READ_AHEAD = { least: 4, most: 16, bytes: 32 * 1024 * 1024 } as const;
 
-/** Yields each name with its read, while the reads of the next names are under way. */
+/** How many objects of this size may be read at the same time. */
+export function readAheadFor(bytes: number): number {
+  return Math.max(READ_AHEAD.least, Math.min(READ_AHEAD.most, Math.floor(READ_AHEAD.bytes / bytes)));
+}
+
+export interface Reading<T> {
+  readonly name: string;
+  readonly result: Promise<T>;
+}
+
+/** Yields each name with its read, while the reads of the next names are under way: the more, the smaller the last result was. */
 export function* readAhead<T>(
   names: Iterable<string>,
   read: (name: string) => Promise<T>,
-): Generator<{ readonly name: string; readonly result: Promise<T> }, void, undefined> {
-  const started: { name: string; result: Promise<T> }[] = [];
+  bytesOf: (result: T) => number = () => Infinity,
+): Generator<Reading<T>, void, undefined> {
+  const started: Reading<T>[] = [];
+  let bytes = Infinity;
   for (const name of names) {
     const result = read(name);
-    result.catch(() => undefined); // The consumer may stop before it awaits this one.
-    if (started.push({ name, result }) === READ_AHEAD) yield* started.splice(0, 1);
+    // The consumer gets the error, or stops before it awaits this one.
+    result.then((value) => (bytes = bytesOf(value))).catch(() => undefined);
+    started.push({ name, result });
+    while (started.length >= readAheadFor(bytes)) yield* started.splice(0, 1);
   }
   yield* started;
 }

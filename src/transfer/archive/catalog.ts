@@ -52,6 +52,8 @@ export class CatalogFollower {
   #libraries: { readonly revision: number; readonly functions: readonly SavedLibrary[] } | null = null;
   /** The monotonic time at which this tenure has read the catalog of the summary's `catalogMs`. */
   #readMs: number | null = null;
+  /** That of the last hurry which was obeyed. */
+  #hurryUntilMs = 0;
 
   constructor(options: CatalogOptions) {
     this.#options = options;
@@ -62,9 +64,7 @@ export class CatalogFollower {
     for (; !tenure.hasEnded; await tenure.pause(catalogPollMs)) {
       const catalog = await tenure.retry('reading the catalog', () => completeCatalog(source, writer.summary));
       checkCluster(address, writer.summary, catalog);
-      // A hurry that was asked for under a wrong clock must not last.
-      const leftMs = (catalog.hurryUntilMs ?? 0) - catalog.completeMs;
-      if (leftMs > 0 && leftMs < BEHIND_MS) tenure.hurry(leftMs);
+      this.#obeyHurry(catalog);
       this.#recordRewind(catalog);
       const { catalogMs } = writer.summary;
       const ahead = `the archive reaches to ${utcText(catalogMs)}, which the cluster's clock has not reached, so --at cannot restore the present. Correct that clock, or if it is right, archive to a new prefix or directory`;
@@ -72,6 +72,15 @@ export class CatalogFollower {
       if (catalog.completeMs > catalogMs) await this.#record(catalog);
       else this.#follow(catalog, catalogMs); // The chains go on while a clock is behind.
     }
+  }
+
+  #obeyHurry({ completeMs, hurryUntilMs = 0 }: Catalog): void {
+    const leftMs = hurryUntilMs - completeMs;
+    // A hurry that was asked for under a wrong clock must not last.
+    if (hurryUntilMs === this.#hurryUntilMs || leftMs <= 0 || leftMs >= BEHIND_MS) return;
+    this.#hurryUntilMs = hurryUntilMs;
+    this.#options.writer.hurry(Math.floor(completeMs));
+    this.#options.tenure.hurry(leftMs);
   }
 
   /** Lists a rewind that has changed keys, so that its abandoned state can be found, and no time inside it is restored. */

@@ -30,16 +30,19 @@ export function decoded<Result>(target: Pick<ArchiveTarget, 'address'>, name: st
   }
 }
 
+export function isIntact(name: string, object: Uint8Array): boolean {
+  if (object.length < HEADER_BYTES) return false;
+  const checksum = new DataView(object.buffer, object.byteOffset).getUint32(MAGIC.length, true);
+  return checksum === crc32(object.subarray(HEADER_BYTES - 1), crc32(name));
+}
+
 /** Reads and checks an object. Rejects with `archive_damaged` if it is missing or damaged, and with the target's errors. */
 export async function readObject(target: ArchiveTarget, name: string): Promise<Buffer> {
   const found = await target.get(name);
   if (found === null) throw damagedObject(target, name, 'is missing');
   const object = Buffer.from(found.buffer, found.byteOffset, found.length);
-  const isIntact =
-    object.length >= HEADER_BYTES &&
-    object.readUInt32LE(MAGIC.length) === crc32(object.subarray(HEADER_BYTES - 1), crc32(name));
   const version = /^KVORUM-ARCHIVE (\d)\n/.exec(object.toString('latin1', 0, MAGIC.length))?.[1];
-  if (!isIntact || version === undefined) throw damagedObject(target, name, 'is damaged');
+  if (!isIntact(name, object) || version === undefined) throw damagedObject(target, name, 'is damaged');
   if (Number(version) < 1 || Number(version) > VERSION) {
     const detail = `The object ${name} of ${target.address} has format ${version}, and this version reads up to ${VERSION}: upgrade the command`;
     throw new KvorumError('unsupported_operation', detail);

@@ -11,7 +11,7 @@ import { framesOf } from '../../replica/backup-frames.js';
 import type { CopiedCollection, StateCopy } from '../../replica/group-admin.js';
 import type { CheckpointStore } from '../../storage/storage.js';
 import { VERSION } from '../../version.js';
-import { readAhead, readBlob } from './blobs.js';
+import { readBlob } from './blobs.js';
 import { recordsOf, type CatalogDocument, type CatalogVersion, type Chain, type Contents } from './contents.js';
 import type { Choice } from './coverage.js';
 import { LeaderlessReplay } from './leaderless-replay.js';
@@ -19,7 +19,7 @@ import { holds, settleMoves, type MovedKey } from './moves.js';
 import { decoded } from './objects.js';
 import { OrderedReplay, type ReplayedPartition } from './replayed-partition.js';
 import { firstNeeded } from './retention.js';
-import { batchesOf, isDamage, readSegment, segmentsBetween, type Block } from './segments.js';
+import { batchesOf, isDamage, readSegments, segmentsBetween, type Block } from './segments.js';
 import type { ArchiveTarget } from './target.js';
 import { damagedObject } from './unreadable.js';
 
@@ -74,7 +74,7 @@ export async function replayChains(
     damage ??
     new KvorumError('archive_damaged', `${target.address} lacks entries of ${place.keyspace}/${place.partition}`);
   const names = all.every(isOver) ? [] : segmentsBetween(contents, firstNeeded(chains), last);
-  for (const { name, result } of readAhead(names, (name) => readSegment(target, name))) {
+  for (const { name, result } of readSegments(target, names)) {
     const segment = await result.catch((error: unknown) => {
       if (!isDamage(error)) throw error;
       damage = error;
@@ -110,8 +110,8 @@ export function malformed(target: ArchiveTarget, name: string): (error: unknown)
   };
 }
 
-/** The bytes after which the memory of all partitions is added up again. */
-const CHECKED_BYTES = 256 * 1024;
+/** The growth of memtables after which those of all partitions are added up again. The log does not bound that growth. */
+export const CHECKED_BYTES = 256 * 1024;
 
 export async function applyBlock(
   partition: ReplayedPartition,
@@ -122,8 +122,9 @@ export async function applyBlock(
   let uncheckedBytes = 0;
   for (const { payload, timeMs } of batchesOf(block)) {
     if ((partition.isDone = timeMs > atMs)) break;
+    const before = partition.memtableBytes;
     partition.apply(payload);
-    if ((uncheckedBytes += payload.length) < CHECKED_BYTES) continue;
+    if ((uncheckedBytes += partition.memtableBytes - before) < CHECKED_BYTES) continue;
     uncheckedBytes = 0;
     await flushIfFull(all);
   }

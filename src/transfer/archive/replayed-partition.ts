@@ -109,7 +109,7 @@ export class OrderedReplay implements ReplayedPartition {
   }
 
   get memtableBytes(): number {
-    return this.#kv.heapBytes + this.#appliedBytes;
+    return this.#kv.heapBytes + this.#kv.valueBytes + this.#appliedBytes;
   }
 
   get reader(): KvReader {

@@ -4,7 +4,7 @@ import { assert } from '../../base/assert.js';
 import { isKvorumError, type KvorumError } from '../../base/errors/error.js';
 import { ByteReader } from '../../kv/byte-reader.js';
 import { ByteWriter } from '../../kv/byte-writer.js';
-import { lengthOf } from './blobs.js';
+import { lengthOf, readAhead, type Reading } from './blobs.js';
 import { blobOf, withSegment, type ArchiveRecord, type Contents, type SegmentRange, type Summary } from './contents.js';
 import { originOf, segmentName, SEGMENTS, type Origin } from './names.js';
 import { decoded, readObject, sealObject } from './objects.js';
@@ -73,6 +73,32 @@ export function sealSegment(name: string, { blocks, ...head }: Segment): Buffer 
 export async function readSegment(target: ArchiveTarget, name: string): Promise<Segment> {
   const content = await readObject(target, name);
   return decoded(target, name, () => decodeSegment(content, originOf(name)?.sequence ?? 0));
+}
+
+export function bytesOfSegment({ blocks }: Segment): number {
+  return blocks.reduce((sum, { batches }) => sum + batches.length, 0);
+}
+
+export function readSegments(target: ArchiveTarget, names: Iterable<string>): Generator<Reading<Segment>, void> {
+  return readAhead(names, (name) => readSegment(target, name), bytesOfSegment);
+}
+
+/** Like `readSegment`, for a reader that mostly goes on in one order. `after` yields the names that follow a sequence number. */
+export function segmentReader(
+  target: ArchiveTarget,
+  after: (sequence: number) => Iterable<string>,
+): (name: string) => Promise<Segment> {
+  let ahead: Iterator<Reading<Segment>, void> | undefined;
+  function* from(name: string): Generator<string> {
+    yield name;
+    yield* after(originOf(name)?.sequence ?? 0);
+  }
+  return (name) => {
+    const next = ahead?.next().value;
+    if (next?.name === name) return next.result;
+    ahead = readSegments(target, from(name));
+    return (ahead.next().value as Reading<Segment>).result;
+  };
 }
 
 /** With parts of 8 MiB, a snapshot of 8 TiB. */
@@ -178,6 +204,7 @@ async function openListed(
 ): Promise<OpenedArchive | KvorumError> {
   const tried = new Set<string>();
   const intact: Origin[] = [];
+  const read = segmentReader(target, (last) => listed.filter(({ sequence }) => sequence < last).map(segmentName));
   const opened = (contents: Contents | null, fullSequence = 0): OpenedArchive => {
     const strays = contents === null ? [] : straysAmong([...unreadable.keys()], intact);
     for (const stray of strays) unreadable.delete(stray);
@@ -189,7 +216,7 @@ async function openListed(
     for (let origin: Origin | null = newest; origin !== null && !tried.has(segmentName(origin));) {
       tried.add(segmentName(origin));
       try {
-        const { blocks: _blocks, ...head }: Segment = await readSegment(target, segmentName(origin));
+        const { blocks: _blocks, ...head }: Segment = await read(segmentName(origin));
         heads.unshift([origin, head]);
         intact.push(origin);
         if (head.segments !== undefined) return opened(contentsOf(head, heads), origin.sequence);

@@ -5,7 +5,7 @@ import { objectsOf, readAhead, type Blob } from './blobs.js';
 import { blobOf, recordsOf, type Chain, type Contents } from './contents.js';
 import { originOf, segmentName, SEGMENTS } from './names.js';
 import { readObject } from './objects.js';
-import { isDamage, openArchive, readSegment, segmentsBetween } from './segments.js';
+import { isDamage, openArchive, readSegments, segmentsBetween } from './segments.js';
 import type { ArchiveTarget } from './target.js';
 import { damagedObject } from './unreadable.js';
 
@@ -74,7 +74,7 @@ export async function surveyArchive(
   const reached = new Map<string, { index: number; record: Chain | null }>(
     recordsOf({ records }, 'chain').map(({ id, snapshotIndex }) => [id, { index: snapshotIndex, record: null }]),
   );
-  for (const { result } of readAhead(segmentsBetween(contents, 0, Infinity), (name) => readSegment(target, name))) {
+  for (const { result } of readSegments(target, segmentsBetween(contents, 0, Infinity))) {
     const segment = await unlessDamaged(result);
     for (const { after, chain, last } of segment?.blocks ?? []) {
       const state = reached.get(chain);
@@ -110,7 +110,7 @@ export async function surveyRest(target: ArchiveTarget, survey: Survey, onProgre
   const names = [...(await namesIn(target, SEGMENTS))].filter(isLater).sort();
   const named = new Set(names.map(sequenceOf));
   const blobs = new Map<string, Blob>();
-  for (const { result } of readAhead(names, (name) => readSegment(target, name))) {
+  for (const { result } of readSegments(target, names)) {
     onProgress();
     const segment = await result.catch(note);
     for (const blob of segment?.records.map(blobOf) ?? []) if (blob !== null) blobs.set(blob.name, blob);

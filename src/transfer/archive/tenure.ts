@@ -11,7 +11,7 @@ const SLOW_RETRY_MS = { refused: 15_000, last: 600_000 } as const;
 /** A step that fails for less than this, as during an election, is not worth a message. */
 const QUIET_MS = 5000;
 
-/** The longest pause between two reads or segments while a command waits for the archive. */
+/** The longest pause between two reads while a command waits for the archive. */
 const HURRIED_MS = 40;
 
 export interface TenureOptions {
@@ -59,19 +59,16 @@ export class Tenure {
     this.#warnings.set(subject, text);
   }
 
-  /** True while an undo or a rewind waits for the archive. */
-  get isHurried(): boolean {
-    return this.options.clock.monotonicMs() < this.#hurriedUntilMs;
-  }
-
+  /** Ends the pauses between polls, and keeps them short for some time, since an undo or a rewind waits for the archive. */
   hurry(forMs: number): void {
-    if (!this.isHurried) for (const wake of this.#pollers) wake();
+    for (const wake of this.#pollers) wake();
     this.#hurriedUntilMs = this.options.clock.monotonicMs() + forMs;
   }
 
   /** Like `sleep`, between two polls. It is short during a hurry. */
   pause(delayMs: number): Promise<void> {
-    return this.sleep(this.isHurried ? Math.min(delayMs, HURRIED_MS) : delayMs, this.#pollers);
+    const isHurried = this.options.clock.monotonicMs() < this.#hurriedUntilMs;
+    return this.sleep(isHurried ? Math.min(delayMs, HURRIED_MS) : delayMs, this.#pollers);
   }
 
   /** Resolves after `delayMs`, or when the tenure ends. */

@@ -11,7 +11,7 @@ import {
   type Deletion,
   type Summary,
 } from './contents.js';
-import { newestRecords, restorableSpans } from './coverage.js';
+import { loggedSpans, newestRecords, restorableSpans } from './coverage.js';
 import { blobName, segmentName } from './names.js';
 import { firstNeeded, type Expiry } from './retention.js';
 import { encodeBatches, sealSegment, type Block, type OpenedArchive } from './segments.js';
@@ -43,6 +43,8 @@ export interface WriterOptions {
 
 /** How often the writer checks whether a segment is due. */
 const CHECK_MS = 50;
+/** The same during a hurry, and how long its segment waits for a partition that lags, which the command may not need. */
+const HURRY_MS = { check: 10, most: 500 } as const;
 /** A target that fails for this long may be full, although it calls its error a passing one. */
 const REFUSING_MS = 60_000;
 /**
@@ -72,6 +74,8 @@ export class ArchiveWriter {
   #changedMs = 0;
   /** True if a change other than the progress of time waits to be stored. */
   #isUrgent = true;
+  /** The time that the segment of a hurry should reach, and the monotonic time at which that segment is due anyway. */
+  #hurry: { readonly atMs: number; readonly dueMs: number } | null = null;
   #count = 0;
   /** The last full segment of this tenure, and the bytes of its entries and of the later segments; null if the next one must be full. */
   #full: { readonly sequence: number; bytes: number } | null = null;
@@ -190,21 +194,37 @@ export class ArchiveWriter {
     }
   }
 
+  /** Causes one segment, as soon as all writes up to `atMs` are read. A distant reader pays a round trip for each further one. */
+  hurry(atMs: number): void {
+    this.#hurry = {
+      atMs,
+      dueMs: this.#hurry?.dueMs ?? this.#options.tenure.options.clock.monotonicMs() + HURRY_MS.most,
+    };
+  }
+
+  /** Returns true once for a hurry, when its segment is due. */
+  #takeHurry(nowMs: number): boolean {
+    const hurry = this.#hurry;
+    if (hurry === null || (nowMs < hurry.dueMs && (loggedSpans(this).at(-1)?.[1] ?? 0) < hurry.atMs)) return false;
+    this.#hurry = null;
+    return true;
+  }
+
   /** Writes segments until the tenure ends. */
   async run(): Promise<void> {
     const { isClaimed, tenure, tuning } = this.#options;
     const { clock } = tenure.options;
     for (let lastMs = clock.monotonicMs(); !tenure.hasEnded;) {
       const isBusy = this.#isUrgent || (this.#restorableToMs ?? 0) < this.#changedMs;
-      const everyMs = tenure.isHurried ? CHECK_MS : isBusy ? tuning.busyMs : tuning.idleMs;
-      const isDue = clock.monotonicMs() - lastMs >= everyMs;
+      const nowMs = clock.monotonicMs();
+      const isDue = this.#takeHurry(nowMs) || nowMs - lastMs >= (isBusy ? tuning.busyMs : tuning.idleMs);
       // Readers follow the highest sequence, so a deposed writer must not race its successor. Entries are always stored,
       // since the cluster may be lost.
       const mayWrite = isClaimed() || this.#blocks.length > 0;
       if (mayWrite && (isDue || this.#blockBytes >= tuning.objectBytes)) {
-        lastMs = clock.monotonicMs();
+        lastMs = nowMs;
         await this.#writeSegment((name, object) => this.#putUntilStored(name, object));
-      } else await tenure.sleep(Math.min(CHECK_MS, tuning.busyMs));
+      } else await tenure.pause(Math.min(this.#hurry === null ? CHECK_MS : HURRY_MS.check, tuning.busyMs));
     }
   }
 

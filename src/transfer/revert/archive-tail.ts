@@ -3,16 +3,20 @@ import type { Clock } from '../../base/clock.js';
 import { KvorumError } from '../../base/errors/error.js';
 import type { Scheduler } from '../../base/scheduler.js';
 import { utcText } from '../../base/time-text.js';
+import { readAheadFor } from '../archive/blobs.js';
 import { withSegment, type Contents } from '../archive/contents.js';
 import { loggedSpans } from '../archive/coverage.js';
 import { segmentName } from '../archive/names.js';
-import { isDamage, openArchive, readSegment, type Segment } from '../archive/segments.js';
+import { bytesOfSegment, isDamage, openArchive, readSegment, type Segment } from '../archive/segments.js';
 import type { ArchiveTarget } from '../archive/target.js';
 import { SKEW_MS_MAX } from '../archive/timeline.js';
 import type { RevertTarget } from './target.js';
 
 const POLL_MS = 20;
+/** A hurry that has caused no segment is repeated after this time. The end of the archive counts as known for as long. */
 const HURRY_EVERY_MS = 1000;
+/** One round trip gets the next segment, and shows that it is the last. */
+const PROBES_MIN = 2;
 /** Without a next segment for this long, a standby may have taken over, whose segments have other names. */
 const RELIST_MS = 4000;
 /** The wait for an archive that makes no progress. A standby takes over within 10 s, and may have to read much. */
@@ -23,13 +27,18 @@ const HURRY_SEEN_MS = 2 * SKEW_MS_MAX;
 export interface Timing {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly scheduler: Pick<Scheduler, 'after'>;
+  /** Gets permanent lines, and passing ones, whose text is asked for only when one is due. */
+  readonly progress?: { line(text: string): void; show(text: () => string): void };
 }
 
 export class ArchiveTail {
   readonly target: ArchiveTarget;
   #contents: Contents;
-  /** The last segment that was read, which a follower is about to ask for. */
-  #last: readonly [name: string, segment: Segment] | null = null;
+  /** How many of the next segments are asked for at once. */
+  #probes = PROBES_MIN;
+  /** The monotonic times at which the next segment was absent, and of a hurry whose segment is still to come. */
+  #absentMs = -Infinity;
+  #hurriedMs = -Infinity;
 
   constructor(target: ArchiveTarget, contents: Contents) {
     this.target = target;
@@ -45,48 +54,57 @@ export class ArchiveTail {
     return loggedSpans(this.#contents, keyspaces).at(-1)?.[1] ?? 0;
   }
 
-  async read(name: string): Promise<Segment> {
-    return this.#last?.[0] === name ? this.#last[1] : await readSegment(this.target, name);
+  /** Reads the next segments by their names, since a listing of a bucket takes many requests. Resolves to whether there was one. */
+  async #extend({ clock }: Timing): Promise<boolean> {
+    const { last = 0, writer = '' } = this.#contents.segments.at(-1) ?? {};
+    const probes = Array.from({ length: this.#probes }, (_, at) =>
+      readSegment(this.target, segmentName({ sequence: last + 1 + at, writer })).catch((error: Error) =>
+        isDamage(error) ? null : Promise.reject(error),
+      ),
+    );
+    const answers = await Promise.all(probes);
+    const found = answers.slice(0, [...answers, null].indexOf(null)) as readonly Segment[];
+    for (const [at, { records, segments, summary }] of found.entries()) {
+      this.#contents = {
+        summary,
+        records: new Map([
+          ...(segments === undefined ? this.#contents.records : []),
+          ...records.map((each) => [each.id, each] as const),
+        ]),
+        segments: withSegment(segments ?? this.#contents.segments, writer, last + 1 + at),
+      };
+      this.#hurriedMs = -Infinity;
+    }
+    this.#absentMs = found.length < answers.length ? clock.monotonicMs() : -Infinity;
+    const most = readAheadFor(Math.max(0, ...found.map(bytesOfSegment)));
+    this.#probes = Math.max(PROBES_MIN, Math.min(2 * found.length, most));
+    return found.length > 0;
   }
 
-  /** Reads the next segment by its name, since a listing of a bucket takes many requests. Resolves to whether there was one. */
-  async #extend(): Promise<boolean> {
-    const { records, segments } = this.#contents;
-    const { last = 0, writer = '' } = segments.at(-1) ?? {};
-    const name = segmentName({ sequence: last + 1, writer });
-    const segment = await readSegment(this.target, name).catch((error: Error) =>
-      isDamage(error) ? null : Promise.reject(error),
-    );
-    if (segment === null) return false;
-    this.#last = [name, segment];
-    this.#contents = {
-      summary: segment.summary,
-      records: new Map([
-        ...(segment.segments === undefined ? records : []),
-        ...segment.records.map((each) => [each.id, each] as const),
-      ]),
-      segments: withSegment(segment.segments ?? segments, writer, last + 1),
-    };
-    return true;
+  async #hurry(cluster: Pick<RevertTarget, 'hurry'>, { clock }: Timing): Promise<boolean> {
+    const isRunning = await cluster.hurry();
+    if (isRunning) this.#hurriedMs = clock.monotonicMs();
+    return isRunning;
   }
 
   /**
-   * Waits until the archive has every write of the keyspaces up to `atMs`, and hurries the archiver meanwhile. Rejects with
-   * `archive_behind` if no archiver runs, or the archive makes no progress.
+   * Waits until the archive has every write of the keyspaces up to `atMs`, and hurries the archiver if the next segment is absent.
+   * Rejects with `archive_behind` if no archiver runs, or the archive makes no progress.
    */
   async reach(
     atMs: number,
     keyspaces: readonly string[],
     cluster: Pick<RevertTarget, 'hurry'>,
-    { clock, scheduler }: Timing,
+    timing: Timing,
   ): Promise<void> {
-    let [hurriedMs, reachedMs, readMs] = [-Infinity, this.reachOf(keyspaces), clock.monotonicMs()];
+    const { clock, progress, scheduler } = timing;
+    let [reachedMs, readMs] = [this.reachOf(keyspaces), clock.monotonicMs()];
     for (let progressMs = readMs; reachedMs < atMs;) {
       const nowMs = clock.monotonicMs();
-      const isHurryDue = nowMs - hurriedMs >= HURRY_EVERY_MS;
-      if (isHurryDue) hurriedMs = nowMs;
-      const isRunning = !isHurryDue || (await cluster.hurry());
-      if (await this.#extend()) readMs = nowMs;
+      progress?.show(() => `waiting for the archive, which ${reachText(reachedMs)}`);
+      const isHurryDue = nowMs - this.#absentMs < HURRY_EVERY_MS && nowMs - this.#hurriedMs >= HURRY_EVERY_MS;
+      const isRunning = !isHurryDue || (await this.#hurry(cluster, timing));
+      if (await this.#extend(timing)) readMs = nowMs;
       else if (!isRunning || nowMs - readMs >= RELIST_MS) {
         this.#contents = (await openArchive(this.target)).contents ?? this.#contents;
         readMs = clock.monotonicMs();
@@ -108,10 +126,9 @@ export class ArchiveTail {
     timing: Timing,
   ): Promise<void> {
     const { completeMs: startMs } = await cluster.catalog();
-    // An archiver of 0.9 notes no hurry, and neither does one whose archive is ahead of a corrected clock.
-    if (this.#contents.summary.hurriedMs === undefined || this.#contents.summary.catalogMs > startMs + SKEW_MS_MAX)
-      return;
-    await cluster.hurry();
+    // An archiver notes no hurry while its archive is ahead of a corrected clock.
+    if (this.#contents.summary.catalogMs > startMs + SKEW_MS_MAX) return;
+    await this.#hurry(cluster, timing);
     const { completeMs, hurryUntilMs } = await cluster.catalog();
     do {
       await this.reach(Math.max(completeMs, this.#contents.summary.catalogMs + 1), keyspaces, cluster, timing);
@@ -123,10 +140,13 @@ export class ArchiveTail {
   }
 
   #behind(reachedMs: number, isRunning: boolean): KvorumError {
-    const reach = reachedMs === 0 ? 'has no complete state yet' : `has the writes only up to ${utcText(reachedMs)}`;
     const cause = isRunning
-      ? 'makes no progress: kvorum doctor names its error. If there is none, this is a copy of the archive, or its archiver is of 0.9'
+      ? 'makes no progress: kvorum doctor names its error. If there is none, this is a copy of the archive'
       : 'no archiver runs: start kvorum archive run';
-    return new KvorumError('archive_behind', `${this.target.address} ${reach}, and ${cause}`);
+    return new KvorumError('archive_behind', `${this.target.address} ${reachText(reachedMs)}, and ${cause}`);
   }
+}
+
+function reachText(reachedMs: number): string {
+  return reachedMs === 0 ? 'has no complete state yet' : `has the writes only up to ${utcText(reachedMs)}`;
 }

@@ -5,9 +5,9 @@ import { partitionOf } from '../../base/hash-slot.js';
 import type { KeyString } from '../../kv/types.js';
 import { isUsable, recordsOf, type Chain } from '../archive/contents.js';
 import { originOf } from '../archive/names.js';
-import { flushIfFull, install } from '../archive/replay.js';
+import { CHECKED_BYTES, flushIfFull, install } from '../archive/replay.js';
 import type { ReplayedPartition, ReplayedWrite } from '../archive/replayed-partition.js';
-import { batchesOf, segmentsBetween, type Segment } from '../archive/segments.js';
+import { batchesOf, bytesOfSegment, segmentReader, segmentsBetween, type Segment } from '../archive/segments.js';
 import type { LoggedBatch } from '../archive/source.js';
 import type { ArchiveTail } from './archive-tail.js';
 
@@ -48,8 +48,9 @@ export interface TrackedBatch extends LoggedBatch {
   readonly track: Track;
 }
 
-/** The bytes of batches after which the memory of all partitions is added up again. */
-const CHECKED_BYTES = 256 * 1024;
+function bytesOf({ partition, twin }: Track): number {
+  return partition.memtableBytes + (twin?.memtableBytes ?? 0);
+}
 
 /** Whether two chains can hold the same key. */
 function overlap({ place: one }: Chain, { place: other }: Chain): boolean {
@@ -149,6 +150,7 @@ export class LogFollower {
   /** Yields the batches that the archive has now, which the caller applies. Those of one segment are in the order of their times. */
   async *batches(): AsyncGenerator<TrackedBatch, void, undefined> {
     const { onProgress, tail } = this.#options;
+    const read = segmentReader(tail.target, (sequence) => segmentsBetween(tail.contents, sequence + 1, Infinity));
     let uncheckedBytes = 0;
     for (await this.#succeed(); ; await this.#succeed()) {
       const behind = [...this.#tracks.values()].filter((track) => this.#isBehind(track));
@@ -158,10 +160,12 @@ export class LogFollower {
       if (name === undefined) throw this.#incomplete(behind[0] as OpenTrack);
       const sequence = originOf(name)?.sequence ?? first;
       const tracks = behind.filter((track) => track.sequence <= sequence);
-      for (const batch of this.#batchesIn(await tail.read(name), tracks)) {
+      const segment = await read(name);
+      onProgress?.(bytesOfSegment(segment));
+      for (const batch of this.#batchesIn(segment, tracks)) {
+        const before = bytesOf(batch.track);
         yield batch;
-        if ((uncheckedBytes += batch.payload.length) < CHECKED_BYTES) continue;
-        onProgress?.(uncheckedBytes);
+        if ((uncheckedBytes += bytesOf(batch.track) - before) < CHECKED_BYTES) continue;
         uncheckedBytes = 0;
         await flushIfFull(
           [...this.#tracks.values()].flatMap(({ partition, twin }) => (twin ? [partition, twin] : partition)),

@@ -17,7 +17,15 @@ export function finishes(next: Pick<Rewind, 'keyspaces' | 'prefix'>, unfinished:
   );
 }
 
-export function unfinishedText(rewind: Rewind): string {
+/** A rewind that has closed its keyspaces, or may have. */
+export type Unfinished = Chosen & Pick<Rewind, 'abandonedMs'>;
+
+/** The two commands that open the keyspaces. Continues a sentence. */
+export function waysOutText(rewind: Unfinished): string {
   const left = rewind.abandonedMs === null ? 'no key has changed yet' : 'its keys stay a mix of both times';
-  return `A rewind has closed ${rewind.keyspaces.join(', ')}. If its command has died, repeat it: \`${rewindLine(rewind)}\`. To give it up, run \`kvorum keyspace reopen\`: ${left}`;
+  return `repeat it: \`${rewindLine(rewind)}\`. To give it up, run \`kvorum keyspace reopen\`: ${left}`;
+}
+
+export function unfinishedText(rewind: Rewind): string {
+  return `A rewind has closed ${rewind.keyspaces.join(', ')}. If its command has died, ${waysOutText(rewind)}`;
 }

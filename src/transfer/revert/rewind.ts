@@ -1,7 +1,9 @@
 /** Makes keyspaces exactly what they were, while they are closed to clients (DESIGN.md). */
 import { hasLeader } from '../../base/engines.js';
 import { KvorumError } from '../../base/errors/error.js';
+import { utcText } from '../../base/time-text.js';
 import type { KeyString } from '../../kv/types.js';
+import type { CopiedKey } from '../../replica/group-admin.js';
 import type { Rewind } from '../../replica/system-control.js';
 import { checkCluster } from '../archive/catalog.js';
 import type { Chain } from '../archive/contents.js';
@@ -12,7 +14,7 @@ import type { Catalog } from '../archive/source.js';
 import { keyspaceIn } from '../backup/format/settings.js';
 import { Difference, type Differing } from './difference.js';
 import { LogFollower } from './log-follower.js';
-import { finishes, unfinishedText } from './rewind-text.js';
+import { finishes, unfinishedText, type Unfinished } from './rewind-text.js';
 import { ScratchMap } from './scratch-map.js';
 import type { Outcome } from './target.js';
 import type { RevertOptions } from './undo.js';
@@ -31,9 +33,8 @@ export interface RewindRequest {
 export interface RewindOptions extends RevertOptions {
   /** Creates the keyspaces that were dropped since. */
   readonly create: (names: readonly string[]) => Promise<void>;
-  readonly onCompared?: (keys: number) => void;
-  /** Called before the keyspaces are closed. */
-  readonly onClosing?: (keyspaces: readonly string[]) => void;
+  /** Gets the rewind that keeps keyspaces closed if this command ends now, whenever that changes; null once they are open. */
+  readonly onClosed?: (unfinished: Unfinished | null) => void;
 }
 
 export interface RewoundKeyspace {
@@ -50,8 +51,11 @@ export interface Rewound {
   readonly pauseMs: number | null;
 }
 
-/** The first round compares all keys, and the second one catches up with the writes meanwhile. */
-const PREPARING_ROUNDS = 2;
+/**
+ * The pause lasts at least as long as the round that catches up with the clients just before it. A round of `shortMs` is short
+ * enough. One of up to `longMs` is too if rounds no longer shrink, as over a slow link. Rounds that stay longer end the command.
+ */
+const ROUND = { shortMs: 1000, longMs: 10_000, shrinking: 0.75, futileMax: 3 } as const;
 /** The wait for the leaders to close their partitions. */
 const CLOSING_MS_MAX = 30_000;
 
@@ -67,11 +71,13 @@ export async function rewind(request: RewindRequest, options: RewindOptions): Pr
   const unfinished = catalog.rewind?.endedMs === null ? catalog.rewind : null;
   if (unfinished !== null && unfinished.abandonedMs !== null && !finishes({ keyspaces, prefix }, unfinished))
     throw new KvorumError('rewind_superseded', unfinishedText(unfinished));
+  options.onClosed?.(unfinished);
   const chains = choices.flatMap((choice) => chainsOf(choice, catalog));
   const dropped = keyspaces.filter((name) => !existing.includes(name));
   const followed = keyspaces.filter((name) => !isDryRun || !dropped.includes(name));
   await tail.reach(catalog.completeMs, keyspaces, cluster, options);
   await tail.checkOwner(keyspaces, cluster, options);
+  options.progress?.line(`replaying the archive, and comparing ${keyspaces.join(', ')} with ${utcText(atMs)}`);
   const past = await replayChains(chains, atMs, {
     ...options,
     target: tail.target,
@@ -84,6 +90,11 @@ export async function rewind(request: RewindRequest, options: RewindOptions): Pr
   await tail.reach(fromMs, keyspaces, cluster, options);
   const follower = new LogFollower({ ...options, keyspaces: followed, fromMs, toMs: Infinity });
   const map = new ScratchMap(scratch.newStore());
+  let compared = 0;
+  const onCompared = (keys: number): void => {
+    compared += keys;
+    options.progress?.show(() => `compared ${compared} keys`);
+  };
   const differences = keyspaces.map(
     (keyspace) =>
       new Difference({
@@ -93,7 +104,7 @@ export async function rewind(request: RewindRequest, options: RewindOptions): Pr
         moved: moved.get(keyspace) ?? new Map(),
         present: () => follower.partitionsOf(keyspace),
         map,
-        onCompared: (keys) => options.onCompared?.(keys),
+        onCompared,
       }),
   );
   const run = new RewindRun({ ...options, follower, map, differences, atMs, prefix, dropped });
@@ -131,6 +142,7 @@ class RewindRun {
   readonly #load: number;
   /** The time of the last batch that was replayed. */
   #lastMs = 0;
+  #written = 0;
 
   constructor(options: RunOptions) {
     this.#options = options;
@@ -190,40 +202,50 @@ class RewindRun {
   }
 
   async carryOut(last: Rewind | null): Promise<Rewound> {
-    const { atMs, clock, cluster, differences, map, prefix, random, tail } = this.#options;
+    const { atMs, clock, cluster, differences, map, onClosed, prefix, progress, random, tail } = this.#options;
+    const isTakeover = last?.endedMs === null;
     await this.#catchUp(0);
     this.#refuseImports();
-    for (let round = 1; round <= PREPARING_ROUNDS; round++) {
-      if (last?.endedMs !== null) await this.#stageLarge();
-      await map.flush();
-      await this.#catchUp(await this.#nowMs());
-    }
-    this.#options.onClosing?.(this.#keyspaces);
-    const [owner, target, startMs] = [random().toString(36), tail.target.address, clock.monotonicMs()];
-    let closed: Rewind;
-    try {
-      const step = {
-        step: 'close',
-        after: last?.id ?? 0,
-        owner,
-        target,
-        atMs,
-        keyspaces: this.#keyspaces,
-        prefix,
-      } as const;
-      const { nowMs, rewind: begun } = await cluster.rewind(step);
+    await this.#prepare(isTakeover);
+    const [owner, startMs] = [random().toString(36), clock.monotonicMs()];
+    const chosen = { target: tail.target.address, atMs, keyspaces: this.#keyspaces, prefix };
+    progress?.line(`closing ${this.#keyspaces.join(', ')}. If this command is killed, kvorum doctor says how to go on`);
+    onClosed?.({ ...chosen, abandonedMs: isTakeover ? last.abandonedMs : null });
+    const begin = async (): ReturnType<typeof cluster.rewind> => {
+      const { nowMs, rewind: begun } = await cluster.rewind({ step: 'close', after: last?.id ?? 0, owner, ...chosen });
       const abandonedMs = await this.#awaitClosed(begun.id, nowMs);
-      closed = (await cluster.rewind({ step: 'write', id: begun.id, abandonedMs })).rewind;
-    } catch (error) {
-      await this.#reopenUnchanged(owner).catch(() => undefined); // `doctor` then reports the closed keyspaces.
+      return await cluster.rewind({ step: 'write', id: begun.id, abandonedMs });
+    };
+    const { nowMs, rewind: closed } = await begin().catch(async (error: unknown) => {
+      await this.#reopenUnchanged(owner).catch(() => undefined);
       throw error;
-    }
+    });
+    onClosed?.(closed);
     await map.flush();
-    const writes = differences.map((difference) => this.#write(difference, closed.id));
+    const writes = differences.map((difference) => this.#write(difference, closed.id, nowMs));
     await Promise.allSettled(writes); // The temporary stores must outlive every reader.
     const keyspaces = await Promise.all(writes);
     await cluster.rewind({ step: 'open', id: closed.id });
+    onClosed?.(null);
     return { keyspaces, abandonedMs: closed.abandonedMs, pauseMs: clock.monotonicMs() - startMs };
+  }
+
+  /** Catches up with the clients, until little is left for the pause. */
+  async #prepare(isClosed: boolean): Promise<void> {
+    const { clock, map, progress } = this.#options;
+    for (let [shortestMs, futile] = [Infinity, 0]; futile < ROUND.futileMax;) {
+      const startMs = clock.monotonicMs();
+      if (!isClosed) await this.#stageLarge();
+      await map.flush();
+      await this.#catchUp(await this.#nowMs());
+      const roundMs = clock.monotonicMs() - startMs;
+      const isSteady = roundMs > ROUND.shrinking * shortestMs;
+      if (isClosed || roundMs <= (isSteady ? ROUND.longMs : ROUND.shortMs)) return;
+      progress?.show(() => `catching up with the clients, ${(roundMs / 1000).toFixed(1)} s behind`);
+      [shortestMs, futile] = roundMs < shortestMs ? [roundMs, 0] : [shortestMs, futile + 1];
+    }
+    const detail = `This command stays over ${ROUND.longMs / 1000} s behind the writes to ${this.#keyspaces.join(', ')}, and has closed nothing. Run it nearer to the archive or on a faster machine, or stop the busiest clients`;
+    throw new KvorumError('archive_behind', detail);
   }
 
   #refuseImports(): void {
@@ -276,30 +298,49 @@ class RewindRun {
 
   /** Ends a rewind that has failed before it could change a key. */
   async #reopenUnchanged(owner: string): Promise<void> {
-    const { cluster } = this.#options;
-    const { rewind: record } = await cluster.catalog();
-    if (record?.owner === owner && record.abandonedMs === null) await cluster.rewind({ step: 'open', id: record.id });
+    const { cluster, onClosed, progress } = this.#options;
+    const { rewind: record = null } = await cluster.catalog();
+    if (record?.owner !== owner || record.abandonedMs !== null)
+      return onClosed?.(record?.endedMs === null ? record : null);
+    await cluster.rewind({ step: 'open', id: record.id });
+    onClosed?.(null);
+    progress?.line(`reopened ${this.#keyspaces.join(', ')}: no key has changed`);
   }
 
-  async #write(difference: Difference, rewindId: number): Promise<RewoundKeyspace> {
-    const { cluster, random } = this.#options;
+  async #write(difference: Difference, rewindId: number, nowMs: number): Promise<RewoundKeyspace> {
+    const { cluster, progress, random } = this.#options;
     const { keyspace } = difference;
     const senderOf = (load: number): UnitSender => new UnitSender(cluster, keyspace, { rewindId, load });
     // A collection is sent again under another load id, since a part of the staged one may be left.
-    const [sender, again] = [senderOf(this.#load), senderOf(random())];
+    const [ofStaged, sender] = [senderOf(this.#load), senderOf(random())];
     const check = (outcome: Outcome): void => {
-      if (outcome !== 'done')
-        throw new KvorumError('command_failed', `${keyspace} has refused a write of the rewind: ${outcome}`);
+      if (outcome !== 'done') throw refusalOf(keyspace, outcome);
+      if (++this.#written % 500 === 0) progress?.show(() => `wrote ${this.#written} keys`);
     };
-    for (const record of difference.moves()) await sender.add(unitOf({ moves: [record] }), check);
-    const counts = await this.#visit(difference, await this.#nowMs(), async ({ key, staged, wanted }) => {
+    const send = async (key: KeyString, wanted: CopiedKey | null): Promise<void> => {
       if (wanted === null) return await sender.add(unitOf({ deleted: [{ key, revision: 0 }] }), check);
-      if (staged !== undefined && (await sender.sendNow(staged)) === 'done') return;
-      const last = await again.stage(itemsOf(wanted, 0));
+      const last = await sender.stage(itemsOf(wanted, 0));
       if (last === null) check('lost');
-      else await again.add(unitOf({ items: [last] }), check);
+      else await sender.add(unitOf({ items: [last] }), check);
+    };
+    const lost: (readonly [KeyString, CopiedKey])[] = [];
+    for (const record of difference.moves()) await sender.add(unitOf({ moves: [record] }), check);
+    const counts = await this.#visit(difference, nowMs, ({ key, staged, wanted }) => {
+      if (staged === undefined || wanted === null) return send(key, wanted);
+      const onOutcome = (outcome: Outcome): unknown => (outcome === 'done' ? check(outcome) : lost.push([key, wanted]));
+      return ofStaged.add(unitOf({ items: [staged] }), onOutcome);
     });
-    await Promise.all([sender.finish(), again.finish()]);
+    await ofStaged.finish();
+    for (const [key, wanted] of lost) await send(key, wanted);
+    await sender.finish();
     return counts;
   }
+}
+
+function refusalOf(keyspace: string, outcome: Outcome): KvorumError {
+  const cause =
+    outcome === 'too_large'
+      ? 'a single value exceeds the budget of its leader, which needs a larger heap or limits.commandTimeMs'
+      : 'its leader has not kept the first chunks of a collection';
+  return new KvorumError('command_failed', `${keyspace} has refused a write of the rewind: ${cause}`);
 }

@@ -1,4 +1,5 @@
-/** Sends the units of an undo or a rewind in requests of bounded size. */
+/** Sends the units of an undo or a rewind in requests of bounded size, and divides a request that its leader finds too large. */
+import { ChunkBuilder, elementsOf, type CollectionChunk, type Element } from '../../kv/collections/chunk.js';
 import type { BackupItem } from '../backup/format/items.js';
 import type { Outcome, RevertTarget, Unit, WriteMode } from './target.js';
 import { bytesOf } from './values.js';
@@ -13,6 +14,18 @@ export function unitOf(parts: Partial<Unit>): Unit {
 
 function bytesOfUnit({ deleted, items }: Unit): number {
   return items.reduce((sum, item) => sum + bytesOf(item), 0) + deleted.reduce((sum, { key }) => sum + key.length, 0);
+}
+
+function halvesOf<Item>(items: readonly Item[]): readonly (readonly Item[])[] {
+  const middle = Math.ceil(items.length / 2);
+  return [items.slice(0, middle), items.slice(middle)].filter(({ length }) => length > 0);
+}
+
+/** `elements` are a part of those of one chunk, so they fit into one. */
+function encoded(elements: readonly Element[]): Uint8Array {
+  const builder = new ChunkBuilder();
+  for (const element of elements) builder.add(element);
+  return builder.take();
 }
 
 /** Units may take effect in any order, so no two of them may have the same key. */
@@ -43,28 +56,66 @@ export class UnitSender {
     const queued = this.#queued;
     if (queued.length === 0) return;
     [this.#queued, this.#bytes] = [[], 0];
-    const sent = this.#cluster
-      .write(
-        this.#keyspace,
-        queued.map(([unit]) => unit),
-        this.#mode,
-      )
-      .then((outcomes) => queued.forEach(([, onOutcome], at) => onOutcome(outcomes[at] as Outcome)));
+    const sent = this.#write(queued.map(([unit]) => unit)).then((outcomes) =>
+      queued.forEach(([, onOutcome], at) => onOutcome(outcomes[at] as Outcome)),
+    );
     sent.catch(() => undefined); // `add` or `finish` reports it.
     this.#sending.push(sent);
   }
 
-  /** Sends one item at once, as the chunks of a collection need, since they must arrive in order. */
-  async sendNow(item: BackupItem): Promise<Outcome> {
-    const [outcome] = await this.#cluster.write(this.#keyspace, [unitOf({ items: [item] })], this.#mode);
-    return outcome as Outcome;
+  /** Only the leader knows its budget, which depends on its heap and its speed. A refused unit has had no effect. */
+  async #write(units: readonly Unit[]): Promise<readonly Outcome[]> {
+    const outcomes = [...(await this.#cluster.write(this.#keyspace, units, this.#mode))];
+    const refused = outcomes.flatMap((outcome, at) => (outcome === 'too_large' ? at : []));
+    if (units.length === 1 && refused.length === 1) return [await this.#writeStaged(units[0] as Unit)];
+    for (const half of halvesOf(refused)) {
+      const again = await this.#write(half.map((at) => units[at] as Unit));
+      half.forEach((at, place) => (outcomes[at] = again[place] as Outcome));
+    }
+    return outcomes;
   }
 
-  /** Sends all but the last item of a key, which leaves the key as it is. Resolves to the last one; null if the staging was lost. */
+  /** Stages all but one element of each last chunk, so that the unit stays one atomic write, and is as small as it can be. */
+  async #writeStaged(unit: Unit): Promise<Outcome> {
+    const items: BackupItem[] = [];
+    for (const item of unit.items) {
+      const { chunk } = item;
+      const elements = chunk === undefined ? [] : elementsOf(chunk);
+      if (chunk === undefined || elements.length < 2) items.push(item);
+      else {
+        const index = await this.#stageChunk(item, { ...chunk, elements: encoded(elements.slice(0, -1)) });
+        if (typeof index === 'string') return index;
+        items.push({ ...item, chunk: { ...chunk, index, elements: encoded(elements.slice(-1)) } });
+      }
+    }
+    return items.every((item, at) => item === unit.items[at]) ? 'too_large' : await this.#sendNow({ ...unit, items });
+  }
+
+  async #sendNow(unit: Unit): Promise<Outcome> {
+    return (await this.#cluster.write(this.#keyspace, [unit], this.#mode))[0] as Outcome;
+  }
+
+  /** Stages a chunk, if need be as several. Resolves to the index of the next one. */
+  async #stageChunk(item: BackupItem, chunk: CollectionChunk): Promise<number | Outcome> {
+    const outcome = await this.#sendNow(unitOf({ items: [{ ...item, chunk: { ...chunk, isLast: false } }] }));
+    if (outcome === 'done') return chunk.index + 1;
+    const halves = outcome === 'too_large' ? halvesOf(elementsOf(chunk)) : [];
+    if (halves.length < 2) return outcome;
+    let index: number | Outcome = chunk.index;
+    for (const half of halves)
+      if (typeof index === 'number') index = await this.#stageChunk(item, { ...chunk, index, elements: encoded(half) });
+    return index;
+  }
+
+  /** Sends all but the last item of a key, which leaves the key as it is. Resolves to the last one; null if the staging has failed. */
   async stage(items: Iterable<BackupItem>): Promise<BackupItem | null> {
+    let index: number | Outcome = 0;
     for (const item of items) {
-      if (item.chunk?.isLast !== false) return item;
-      if ((await this.sendNow(item)) !== 'done') break;
+      if (item.chunk === undefined) return item;
+      const chunk: CollectionChunk = { ...item.chunk, index };
+      if (chunk.isLast) return { ...item, chunk };
+      index = await this.#stageChunk(item, chunk);
+      if (typeof index === 'string') break;
     }
     return null;
   }

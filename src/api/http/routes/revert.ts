@@ -66,7 +66,7 @@ export const REVERT_ROUTES: readonly RouteSpec[] = [
     ...ADMIN,
     id: 'hurryArchivers',
     isAudited: false,
-    summary: 'Let the archivers store what they read at once, for three seconds',
+    summary: 'Let each archiver store a segment with all writes so far',
     fields: {},
     response: part.responses([400, 415, 503, 504], {
       200: part.json('Whether an archiver runs', { running: part.FLAG }),

@@ -10,6 +10,7 @@ import { bytesText } from '../../shared/progress.js';
 import { checkKeyspacesKnown } from '../unknown-keyspace.js';
 import { recordsOf, type Contents } from '../contents.js';
 import { planAt, reachOf, restorableSpans, type Choice, rewindSpans } from '../coverage.js';
+import { withRecentObjects } from '../recent-objects.js';
 import { backupAt } from '../replay.js';
 import { isDamage, openArchive } from '../segments.js';
 import { surveyArchive, type Survey } from '../survey.js';
@@ -50,7 +51,7 @@ export async function withArchive<Result>(
   use: (target: ArchiveTarget, found: Survey) => Promise<Result>,
   { allowsUnreadable = false } = {},
 ): Promise<Result> {
-  const target = forReading(await openTarget(address));
+  const target = withRecentObjects(forReading(await openTarget(address)));
   try {
     const { contents, damage, strays } = await openArchive(target).catch((error: Error) =>
       isDamage(error) ? { contents: null, damage: [error], strays: [] } : Promise.reject(error),

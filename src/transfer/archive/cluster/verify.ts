@@ -1,12 +1,11 @@
 import type { KvorumError } from '../../../base/errors/error.js';
 import type { ScratchDisk } from '../../shared/files/scratch-disk.js';
 import type { Progress } from '../../shared/progress.js';
-import { readAhead } from '../blobs.js';
 import { isUsable, recordsOf, type Contents } from '../contents.js';
 import { originOf } from '../names.js';
 import { applyBlock, install, malformed } from '../replay.js';
 import type { ReplayedPartition } from '../replayed-partition.js';
-import { isDamage, readSegment, segmentsBetween } from '../segments.js';
+import { isDamage, readSegments, segmentsBetween } from '../segments.js';
 import { surveyArchive, surveyRest, withoutExpired, type Survey } from '../survey.js';
 import type { ArchiveTarget } from '../target.js';
 import { withStores } from './archived-backup.js';
@@ -45,9 +44,7 @@ async function replayAll(
     .filter(isUsable)
     .sort((one, other) => other.firstSequence - one.firstSequence);
   const open = new Map<string, { readonly partition: ReplayedPartition; discard(): Promise<void> }>();
-  for (const { name, result } of readAhead(segmentsBetween(contents, 0, Infinity), (each) =>
-    readSegment(target, each),
-  )) {
+  for (const { name, result } of readSegments(target, segmentsBetween(contents, 0, Infinity))) {
     const sequence = originOf(name)?.sequence ?? 0;
     progress.show(() => `replaying segment ${sequence} of ${contents.segments.at(-1)?.last}`);
     for (const chain of waiting.splice(waiting.findLastIndex(({ firstSequence }) => firstSequence > sequence) + 1)) {

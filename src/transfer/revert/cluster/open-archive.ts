@@ -23,7 +23,7 @@ export function withOpenArchive<Result>(
     bytes += read;
     progress.show(() => `replayed ${bytesText(bytes)}`);
   };
-  const timing = { clock: systemClock, scheduler: systemScheduler };
+  const timing = { clock: systemClock, scheduler: systemScheduler, progress };
   return withArchive(address, (target, found) => {
     if (found.damage[0] !== undefined) throw found.damage[0];
     return withStores((disk) => {

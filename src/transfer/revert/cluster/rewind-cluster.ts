@@ -22,7 +22,7 @@ export async function rewindCluster(
   client: KvorumClient,
   open: OpenArchive,
   request: Omit<RewindRequest, 'choices'>,
-  options: Pick<RewindOptions, 'isDryRun' | 'onClosing' | 'onCompared' | 'onKey' | 'warn'>,
+  options: Pick<RewindOptions, 'isDryRun' | 'onClosed' | 'onKey' | 'warn'>,
 ): Promise<Rewound> {
   const { atMs, keyspaces } = request;
   const { tail } = open;

@@ -33,7 +33,7 @@ export class Archived {
     this.cluster = cluster;
   }
 
-  static async start(t: Test, likes: object): Promise<Archived> {
+  static async start(t: Test, likes: object, segmentMs = 300): Promise<Archived> {
     const topology = { keyspaces: { default: {}, likes } };
     const archived = new Archived(await VirtualCluster.start(t, { hasDisks: true, topology }));
     const archiver = new Archiver({
@@ -49,7 +49,7 @@ export class Archived {
       keepMs: undefined,
       newWriter: () => 'w',
       onNotice: () => undefined,
-      tuning: { busyMs: 300, idleMs: 300 },
+      tuning: { busyMs: segmentMs, idleMs: segmentMs },
     });
     const running = archiver.run();
     t.teardown(async () => {
@@ -109,7 +109,7 @@ export class Archived {
     });
   }
 
-  #optionsFor(contents: Contents): ReplayOptions {
+  optionsFor(contents: Contents): ReplayOptions {
     const fs = new SimulatedFileSystem();
     const host = new RunHost({ fs, scheduler: this.cluster.time.scheduler, jobs: 'none' });
     const stores = this.#stores;
@@ -124,7 +124,7 @@ export class Archived {
     const contents = await this.caughtUp();
     const { choices } = planAt(contents, atMs, [keyspace]);
     const chains = choices.flatMap((choice) => ('chains' in choice ? choice.chains : []));
-    return await replayChains(chains, atMs, this.#optionsFor(contents));
+    return await replayChains(chains, atMs, this.optionsFor(contents));
   }
 
   /** The strings of `likes` at a time, as `key=value`. */
@@ -145,7 +145,7 @@ export class Archived {
   async writes(): Promise<readonly string[]> {
     const contents = await this.caughtUp();
     const chain = recordsOf(contents, 'chain').find(({ place }) => place.keyspace === 'likes')!;
-    const partition = await install(chain, this.#optionsFor(contents));
+    const partition = await install(chain, this.optionsFor(contents));
     const writes: string[] = [];
     for (const name of segmentsBetween(contents, 0, Infinity)) {
       const blocks = (await readSegment(this.#target, name)).blocks.filter((block) => block.chain === chain.id);

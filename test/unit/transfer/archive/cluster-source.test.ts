@@ -110,7 +110,7 @@ t.test('an archiver follows real replicas, and the cluster tells when it falls b
   t.hasStrict(archives[0], { target: '/srv/ä', restorable_to_ms: 1000, is_running: false });
   t.matchStrict(
     warnings.find(({ name }) => name === 'archive_behind')?.detail,
-    /^\/srv\/ä restores the cluster only up to 1970-01-01T00:00:01.000Z\. The archiver's last error: full[ -~]+kvorum archive forget[ -~]+$/,
+    /^\/srv\/ä restores the cluster only up to 1970-01-01T00:00:01.000Z\. The archiver's last error: full[ -~]+ä[ -~]+`kvorum archive forget '\/srv\/ä'`$/,
   );
   t.matchStrict(await (await fetch(`${bases[0]}/metrics`)).text(), /^kvorum_archive_lag_seconds\{.*\/srv\/ä.* \d{10}/m);
   t.strictSame([await client.forgetArchive('/srv/ä'), (await client.status()).archives], [true, []]);

@@ -9,11 +9,12 @@ import type { Router } from '../../../../replica/router.js';
 import { SimulatedFileSystem } from '../../../../storage/memory/simulated-file-system.js';
 import { RunHost, RunStore } from '../../../../storage/runs/index.js';
 import { completeCatalog } from '../../../../transfer/archive/catalog.js';
+import { withRecentObjects } from '../../../../transfer/archive/recent-objects.js';
 import { openArchive } from '../../../../transfer/archive/segments.js';
 import { ArchiveTail } from '../../../../transfer/revert/archive-tail.js';
 import { decodeUnits, encodeUnits, type RevertTarget, type RewindStep } from '../../../../transfer/revert/target.js';
 import type { RevertOptions } from '../../../../transfer/revert/undo.js';
-import { pick } from '../../plan/random.js';
+import { chance, pick } from '../../plan/random.js';
 import type { World } from '../../world/types.js';
 import { RemoteSource } from '../archive/source.js';
 import type { Bucket } from '../archive/target.js';
@@ -22,6 +23,9 @@ import type { Cluster } from '../mixed/cluster.js';
 const AUTHOR = authorOf(null, 'kvorum', '');
 /** Far shorter than in production, so that commands also fail. */
 const RETRY_MS = { pause: 20, total: 4000 } as const;
+
+/** Some commands read the archive from afar, and more slowly than the archiver writes it. */
+const DISTANT = { chance: 0.25, roundTripMsMax: 200 } as const;
 
 /** The requests at which a command may be struck. */
 export type Request = RewindStep['step'] | 'keys';
@@ -80,8 +84,15 @@ export class CommandProcess implements RevertTarget {
   async open(onKey: RevertOptions['onKey']): Promise<RevertOptions> {
     const { bucket, cluster, prng } = this.#options;
     const target = bucket.targetOf({ isDead: false, onTorn: () => undefined });
+    const distanceMs = chance(prng, DISTANT.chance) ? prng.between(0, DISTANT.roundTripMsMax) : 0;
+    cluster.statistics.revert.distantCommands += Number(distanceMs > 0);
     // The client of a real bucket repeats its requests too.
-    const patient = { ...target, get: (name: string) => this.#retried(() => target.get(name)) };
+    const get = async (name: string): Promise<Uint8Array | null> => {
+      const object = await this.#retried(() => target.get(name));
+      if (distanceMs > 0) await cluster.sleep(distanceMs);
+      return object;
+    };
+    const patient = withRecentObjects({ ...target, get });
     const { contents, damage } = await this.#retried(() => openArchive(patient));
     if (contents === null || damage.length > 0) throw damage[0] ?? new KvorumError('time_not_archived');
     const scheduler: Scheduler = {

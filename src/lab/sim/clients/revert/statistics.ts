@@ -8,6 +8,8 @@ export function createRevertStatistics() {
     commandsKilled: 0,
     commandsStalled: 0,
     commandsFailed: 0,
+    /** The commands that have read the archive through a slow link. */
+    distantCommands: 0,
     /** The rewinds that have finished one that had begun to write. */
     takeovers: 0,
     /** The keys that an undo has taken back or rightly kept, and the writes of another author while it ran. */
