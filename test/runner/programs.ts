@@ -12,6 +12,7 @@ const PACKAGES = {
   'python3-rq': '/usr/bin/python3 -c "import rq"',
   'redis-server': 'command -v redis-server',
   'ruby-sidekiq': 'command -v sidekiq',
+  squid: 'ls /usr/sbin/squid',
 };
 
 const succeeds = (command: string): boolean => spawnSync('sh', ['-c', command]).status === 0;

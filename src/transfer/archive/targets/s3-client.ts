@@ -1,6 +1,5 @@
 import type * as S3 from '@aws-sdk/client-s3';
 import { KvorumError } from '../../../base/errors/error.js';
-import { proxyOptions } from './s3-proxy.js';
 
 export type Sdk = typeof S3;
 
@@ -12,13 +11,16 @@ export interface Connection {
   readonly client: S3.S3Client;
   /** The origin of a custom endpoint; null for AWS. */
   readonly endpoint: string | null;
+  /** The host of the proxy to the bucket; null without one. */
+  readonly proxy: string | null;
 }
 
 /** Loads the S3 client, and configures it from the `AWS_*` variables and the profile. */
 export async function connectToS3(bucket: string, silenceMs: number): Promise<Connection> {
   // The client warns that its later versions drop Node.js 20, which a user of this pinned version cannot act on.
   process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] ??= 'true';
-  const sdk = await import('@aws-sdk/client-s3').catch((cause: unknown) => {
+  const packages = Promise.all([import('@aws-sdk/client-s3'), import('./s3-proxy.js')]);
+  const [sdk, { proxyFor, ProxyingHandler }] = await packages.catch((cause: unknown) => {
     const remedy = 'install Kvorum again, without --omit=optional';
     throw new KvorumError('usage', `S3 is reached with the package @aws-sdk/client-s3: ${remedy}`, { cause });
   });
@@ -26,7 +28,7 @@ export async function connectToS3(bucket: string, silenceMs: number): Promise<Co
   const { config } = new sdk.S3Client({});
   const endpoint = originOf(await config.serviceConfiguredEndpoint?.());
   const region = await regionOf(config, endpoint !== null);
-  const proxy = await proxyOptions(new URL(endpoint ?? `https://${bucket}.s3.${region}.amazonaws.com`));
+  const proxy = proxyFor(new URL(endpoint ?? `https://${bucket}.s3.${region}.amazonaws.com`))?.host ?? null;
   // The client passes this on to its sources of credentials, which would otherwise read a profile's files only once.
   const ofCredentials = { ignoreCache: true };
   const client = new sdk.S3Client({
@@ -38,9 +40,11 @@ export async function connectToS3(bucket: string, silenceMs: number): Promise<Co
     // Several servers refuse the checksums that the client sends by default.
     requestChecksumCalculation: 'WHEN_REQUIRED',
     responseChecksumValidation: 'WHEN_REQUIRED',
-    requestHandler: { connectionTimeout: silenceMs, socketTimeout: silenceMs, ...proxy },
+    // With `Expect`, Node.js writes the header of a large object before the agent has addressed it to the proxy.
+    expectContinueHeader: false,
+    requestHandler: new ProxyingHandler({ connectionTimeout: silenceMs, socketTimeout: silenceMs }),
   });
-  return { sdk, client, endpoint };
+  return { sdk, client, endpoint, proxy };
 }
 
 /** Checks the endpoint before the client does, whose errors would quote a password in it. */

@@ -1,4 +1,4 @@
-import { KvorumError } from '../../../base/errors/error.js';
+import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
 
 /** The members of the errors that the S3 client throws. */
 interface ClientError {
@@ -52,6 +52,7 @@ function reasonOf(error: unknown): string {
 
 /** Replaces the error of a source of credentials, whose message may quote a `credential_process` or its output. */
 export function credentialsFailure(error: unknown): Error {
+  if (isKvorumError(error)) return error; // It is about the proxy to STS.
   const { code, name } = error as ClientError;
   const remedy = 'set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or check the profile or role';
   const message = `no credentials were found (${code ?? name}): ${remedy}`;

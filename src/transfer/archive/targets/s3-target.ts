@@ -194,8 +194,9 @@ export class S3Target implements ArchiveTarget {
       const done = this.#withKeys(() => work({ options: { abortSignal: signal }, allow }));
       return await Promise.race([aborted, done]);
     } catch (error) {
-      const { endpoint } = this.#connection;
-      const what = `${this.address}/${name}${endpoint === null ? '' : ` at ${endpoint}`} cannot be ${action}`;
+      const { endpoint, proxy } = this.#connection;
+      const way = `${endpoint === null ? '' : ` at ${endpoint}`}${proxy === null ? '' : ` through the proxy ${proxy}`}`;
+      const what = `${this.address}/${name}${way} cannot be ${action}`;
       const failure = s3Failure(what, error, this.#secrets);
       throw nameOf(error) === 'InvalidObjectState' ? unreadable(failure, 'its storage class is cold') : failure;
     } finally {

@@ -160,9 +160,39 @@ t.test('a proxy carries the requests, unless NO_PROXY lists the server', async (
   t.matchStrict(proxy.requests[0]?.url, containing(`${endpoint}/bucket/shop/log/1`));
   await put({ no_proxy: 'other, 127.0.0.1' });
   t.strictSame([proxy.requests.length, direct.requests.length], [1, 1]);
-  await t.rejects(put({ AWS_ENDPOINT_URL: endpoint.replace('http', 'https') }), { message: /HTTP 403/ });
+  await t.rejects(put({ AWS_ENDPOINT_URL: endpoint.replace('http', 'https') }), {
+    message: /through the proxy .*HTTP 403/,
+  });
   t.strictSame(tunnels, [endpoint.slice('http://'.length)]);
-  await t.rejects(put({ http_proxy: 'socks5://a:hunter2@127.0.0.1' }), { message: /^HTTP_PROXY(?!.*hunter2)/ });
+  for (const wrong of ['socks5://a:hunter2@127.0.0.1', 'a:hunter2%ff@127.0.0.1', 'hunter2:1/x@127.0.0.1'])
+    await t.rejects(put({ http_proxy: wrong }), { message: /^HTTP_PROXY(?!.*hunter2)/ });
+});
+
+t.test("the request for a role's keys has its own proxy rule", async (t) => {
+  const keys = '<AccessKeyId>a</AccessKeyId><SecretAccessKey>secret</SecretAccessKey>';
+  const answer = (response: ServerResponse, { method }: IncomingMessage): void => {
+    if (method !== 'POST') return accept(response);
+    const tag = 'AssumeRoleWithWebIdentity';
+    response.end(`<${tag}Response><${tag}Result><Credentials>${keys}</Credentials></${tag}Result></${tag}Response>`);
+  };
+  const servers = [await fakeServer(t, answer), await fakeServer(t, answer), await fakeServer(t, answer)] as const;
+  const [bucket = '', sts = '', proxy] = servers.map(({ environment }) => environment['AWS_ENDPOINT_URL']);
+  t.teardown(() => delete process.env['http_proxy']);
+  const methodsWith = async (exempt: string): Promise<readonly string[]> => {
+    useS3Environment({
+      ...servers[0].environment,
+      AWS_ACCESS_KEY_ID: undefined,
+      AWS_ENDPOINT_URL_STS: sts,
+      AWS_ROLE_ARN: 'arn:aws:iam::000000000000:role/archiver',
+      AWS_WEB_IDENTITY_TOKEN_FILE: join(testDirectory(t, { token: 'identity' }), 'token'),
+      http_proxy: proxy,
+      no_proxy: new URL(exempt).host,
+    });
+    await (await opened(t, ADDRESS)).put('log/1', CONTENT);
+    return servers.map(({ requests }) => [...new Set(requests.splice(0).map(({ method }) => method))].join());
+  };
+  t.strictSame(await methodsWith(bucket), ['PUT', '', 'POST']);
+  t.strictSame(await methodsWith(sts), ['', 'POST', 'PUT']);
 });
 
 t.test('missing credentials are an error that quotes no credential_process', async (t) => {
