@@ -1,24 +1,28 @@
 // The rate of `archive changes`, the time of an undo, and the pause of a rewind of `--changed` keys among `--keys`. Each command has a heap of 256 MiB.
 // The pause is also seen from outside, as the longest wait of a client that writes throughout.
+// With `--flush`, `--rate` or `--link-ms` only a rewind is measured: of a FLUSHDB, under `--rate` writes a second, with the archive behind that round trip.
 
 import { spawn } from 'node:child_process';
-import { randomBytes } from 'node:crypto';
+import { randomBytes, randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { Redis } from 'ioredis';
-import { checkUsage, numberArgument } from '../../arguments.js';
+import { checkUsage, hasFlag, numberArgument } from '../../arguments.js';
 import { print } from '../output.js';
 import { caughtUp, SMALL_HEAP, startArchiver, writeKeys } from './archived.js';
+import { startDistantBucket } from './distant-bucket.js';
 import { withSystem } from './selection.js';
 import { kvorum } from './systems.js';
 
-checkUsage('[--keys 1000000] [--changed 1000] [--value-bytes 100] [--listed 300000] [--replicas 3|1]');
+checkUsage('[--keys 1000000] [--changed 1000] [--value-bytes 100] [--listed 300000] [--replicas 3|1] [--flush] [--rate 5000] [--link-ms 300]');
 
 const KEYS = numberArgument('keys', 1_000_000);
 const CHANGED = numberArgument('changed', 1000);
 const VALUE_BYTES = numberArgument('value-bytes', 100);
 const LISTED = numberArgument('listed', 300_000);
+const RATE = hasFlag('rate') ? numberArgument('rate', 0) : 0;
+const LINK_MS = hasFlag('link-ms') ? numberArgument('link-ms', 0) : 0;
 
 /** Runs a command, and counts the lines of its output. */
 async function timed(...args: readonly string[]): Promise<{ seconds: number; lines: number; last: string }> {
@@ -55,6 +59,50 @@ async function longestWaitMs(port: number, work: Promise<unknown>): Promise<numb
   return longestMs;
 }
 
+/** Sets random keys at `RATE` until `work` ends, and resolves to the successes per second. A write that is a second late is left out. */
+async function writeUntil(port: number, work: Promise<unknown>): Promise<number> {
+  const [redis, ended, startMs] = [new Redis(port, '127.0.0.1'), new AbortController(), performance.now()];
+  void Promise.allSettled([work]).then(() => ended.abort());
+  let [due, pending, done] = [0, 0, 0];
+  for (; !ended.signal.aborted; await sleep(5)) {
+    for (; due < (RATE * (performance.now() - startMs)) / 1000; due++) {
+      if (pending === RATE) continue;
+      pending++;
+      void redis.set(`data:${randomInt(KEYS)}`, randomBytes(VALUE_BYTES), (error) => {
+        pending--;
+        done += Number(error === null);
+      });
+    }
+  }
+  redis.disconnect();
+  return (1000 * done) / (performance.now() - startMs);
+}
+
+async function rewindAlone(target: string, port: number, node: readonly string[], mistake: () => Promise<unknown>): Promise<void> {
+  const bucket = LINK_MS === 0 ? null : await startDistantBucket(target, LINK_MS);
+  Object.assign(process.env, bucket?.env);
+  const before = await moment();
+  await mistake();
+  const rewinding = timed('restore', bucket?.address ?? target, '--at', before, '--rewind', ...node);
+  const [rewind, waitMs, rate] = await Promise.all([rewinding, longestWaitMs(port, rewinding), writeUntil(port, rewinding)]);
+  bucket?.close();
+  const row = {
+    rewind: `${rewind.seconds.toFixed(1)} s`,
+    closed: /closed for (.*? s)/.exec(rewind.last)?.[1] ?? '',
+    'longest wait': `${(waitMs / 1000).toFixed(2)} s`,
+    'keys restored': /(\d+) keys restored/.exec(rewind.last)?.[1] ?? '',
+    'writes/s': Math.round(rate),
+    'requests to the bucket': bucket?.requests() ?? '-',
+  };
+  print([row], { keys: KEYS, valueBytes: VALUE_BYTES, flush: hasFlag('flush'), rate: RATE, linkMs: LINK_MS });
+}
+
+async function flush(port: number): Promise<void> {
+  const redis = new Redis(port, '127.0.0.1');
+  await redis.flushdb();
+  redis.disconnect();
+}
+
 await withSystem(kvorum(numberArgument('replicas', 3) === 1 ? 1 : 3), async (running, folder) => {
   const { nodes = [], port } = running;
   const [target, node] = [join(folder, 'archive'), ['--node', nodes.join(',')]];
@@ -63,6 +111,10 @@ await withSystem(kvorum(numberArgument('replicas', 3) === 1 ? 1 : 3), async (run
   await write(KEYS);
   const archiver = await startArchiver(target, running);
   await caughtUp(target);
+  if (hasFlag('flush') || RATE + LINK_MS > 0) {
+    const mistake = (): Promise<void> => (hasFlag('flush') ? flush(port) : write(CHANGED));
+    return await rewindAlone(target, port, node, mistake).finally(() => archiver.stop());
+  }
 
   const beforeUndo = await moment();
   await write(CHANGED);

@@ -1,5 +1,4 @@
 /** A cluster as the target of an undo or a rewind, through the routes under /admin/revert. */
-import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
 import type { KvorumClient } from '../../../client/client.js';
 import { query } from '../../../client/query.js';
 import type { ClusterRequest } from '../../../client/requests.js';
@@ -15,21 +14,13 @@ function bodyOf(step: RewindStep): NonNullable<ClusterRequest['body']> {
   return { after, at_ms: atMs, keyspaces, owner, target, ...(prefix !== '' && { prefix }) };
 }
 
-/** A replica of 0.9 serves the archive's catalog, but has none of these routes. */
-function explainOlderReplica(error: unknown): never {
-  if (!isKvorumError(error) || error.code !== 'route_not_found') throw error;
-  const detail =
-    'This replica is older than 0.10, and can neither undo nor rewind. Upgrade the cluster first (docs/upgrading.md)';
-  throw new KvorumError('unsupported_operation', detail, { cause: error });
-}
-
 export function httpTarget(client: KvorumClient): RevertTarget {
   const source = clusterSource(client);
   // Each request is idempotent, so it is retried on any replica like a read.
   const post = <Answer>(path: string, content: Pick<ClusterRequest, 'body' | 'bytes'>): Promise<Answer> =>
     withRetries(RETRY_TIMEOUT_MS, () =>
       client['requests'].call({ kind: 'read', method: 'POST', path: `/admin/revert/${path}`, ...content }, {}),
-    ).catch(explainOlderReplica) as Promise<Answer>;
+    ) as Promise<Answer>;
   return {
     catalog: () => withRetries(RETRY_TIMEOUT_MS, () => completeCatalog(source)),
     hurry: async () => (await post<{ readonly running: boolean }>('hurry', { body: {} })).running,
