@@ -37,7 +37,12 @@ export interface RetryContext {
 /** Errors local to one replica, after which a read may succeed on another. */
 const DAMAGED: ReadonlySet<string> = new Set(['checkpoint_corrupt', 'storage_failed', 'internal']);
 /** Errors with which a retried write is answered when the server no longer knows its outcome. */
-export const FORGOTTEN: ReadonlySet<string> = new Set(['session_evicted', 'session_conflict', 'stale_seq']);
+export const FORGOTTEN: ReadonlySet<string> = new Set([
+  'session_evicted',
+  'session_conflict',
+  'session_rewound',
+  'stale_seq',
+]);
 
 /** The retry policy of one call: decides after each attempt whether to retry, and otherwise which error to report. */
 export class RetryPolicy {

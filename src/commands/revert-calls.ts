@@ -23,6 +23,7 @@ export const CHUNKS_LOST = { error: 'LOST The earlier chunks of a collection are
 
 const PASSING: ReadonlySet<string> = new Set([REWIND_HOLD, 'rewind.close', 'rewind.open']);
 const RECORD = privateKey(REWIND);
+const KEPT_PREFIX_BYTES = 64;
 
 /**
  * Whether a group that a rewind has closed applies the command. The leader has judged effects, its evictions among them,
@@ -33,9 +34,13 @@ export function passesRewind({ calls, closes, operations }: Pick<Command, 'calls
   return calls.isEffects === true || PASSING.has(calls.list[0]?.name ?? '');
 }
 
-/** The command with which a leader closes its group for the rewind `id`, or reopens it. */
-export function rewindCommand({ id, isClosed }: RewindState): Command {
-  const call = { name: isClosed ? 'rewind.close' : 'rewind.open', args: [REWIND, String(id)].map(latin1ToBytes) };
+/**
+ * The command with which a leader closes its group for the rewind `id`, or reopens it. From REWOUND_SESSIONS_LEVEL on, a closing
+ * may name the start of the rewind's prefix, which every client session then keeps.
+ */
+export function rewindCommand({ id, isClosed }: RewindState, prefix = ''): Command {
+  const words = [REWIND, String(id), ...(isClosed && prefix !== '' ? [prefix.slice(0, KEPT_PREFIX_BYTES)] : [])];
+  const call = { name: isClosed ? 'rewind.close' : 'rewind.open', args: words.map(latin1ToBytes) };
   return { operations: [], calls: { list: [call], keyBytes: REWIND.length, valueBytes: 64, level: REWIND_LEVEL } };
 }
 
@@ -96,7 +101,7 @@ function internal(name: string, arity: number, summary: string, run: Run, more: 
 const SMALL = { removes: 'only' } as const;
 
 export const REVERT_COMMANDS = defineCommands('generic', [
-  internal('rewind.close', 3, 'Refuse the requests of clients', close, SMALL),
+  internal('rewind.close', -3, 'Refuse the requests of clients', close, SMALL),
   internal('rewind.open', 3, 'Serve the requests of clients again', open, SMALL),
   internal(REWIND_HOLD, 3, 'Require the group to be closed by this rewind; the key only routes', hold, SMALL),
   internal(REVISION_CHECK, 3, 'Require a key to have a revision, or for 0 to be absent', check, {

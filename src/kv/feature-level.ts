@@ -71,6 +71,9 @@ export const QUEUED_CALLS_LEVEL = 8;
 /** The feature level from which a group can be rewound, and writes can be undone (commands/revert-calls.ts). */
 export const REWIND_LEVEL = 9;
 
+/** The feature level from which a rewind withdraws the cached results of client sessions (state-machine/sessions.ts). */
+export const REWOUND_SESSIONS_LEVEL = 10;
+
 /** The feature level from which large strings are stored in pages (string-store.ts), and their edits are charged by pages. */
 export const PAGED_STRINGS_LEVEL = 9;
 

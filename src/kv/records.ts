@@ -23,7 +23,8 @@ import { COLLECTION_TYPES, type Item, type KeyString } from './types.js';
  *   'm' id ...     the records of unpacked collections (collections/elements.ts)
  *   'p' n key page varint modRevision of the head that it was written with | up to 16 KiB of a paged string, which zeros
  *                  follow if they are fewer. `n` is the key's length and `page` counts from 0 (2 bytes each, big endian)
- *   's' client id  varint touched | varint seq | varint digest | result (result-codec.ts) to the end
+ *   's' client id  varint touched | varint seq | varint digest | result (result-codec.ts) to the end.
+ *                  After a rewind, from feature level 10, it begins with 0 | varint length | the rewound prefix
  *   'x' client id  varint evicted: the session was evicted as the evicted-th one
  *
  * The meta is stored beside them, as varints:

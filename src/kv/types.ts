@@ -277,7 +277,7 @@ export interface CommandResult {
    * took effect.
    */
   readonly operations: readonly OperationResult[];
-  readonly error: 'stale_seq' | 'session_evicted' | 'session_conflict' | null;
+  readonly error: 'stale_seq' | 'session_evicted' | 'session_conflict' | 'session_rewound' | null;
   /** True for the cached result of an earlier delivery. */
   readonly duplicate: boolean;
   /** Whether the guards held; absent without guards. */

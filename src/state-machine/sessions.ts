@@ -1,4 +1,4 @@
-import { varintSize, writeVarint } from '../../native-like/bytes/index.js';
+import { latin1Slice, latin1ToBytes, varintSize, writeVarint } from '../../native-like/bytes/index.js';
 import { assert, assertDefined } from '../base/assert.js';
 import { LIMITS } from '../base/limits.js';
 import type { Hasher } from '../kv/hasher.js';
@@ -30,6 +30,8 @@ interface KeptSession {
   /** The hash of the last command, which tells a retry from another request with the same sequence number. */
   readonly digest: number;
   readonly result: Uint8Array;
+  /** What the prefixes of all rewinds since the command have in common; absent if there was none. */
+  readonly rewound?: KeyString;
 }
 
 /** The verdict on a command with a session. */
@@ -37,7 +39,7 @@ export type Admission =
   | { readonly verdict: 'execute' }
   /** The command is a retry, and is answered with the cached result. */
   | { readonly verdict: 'duplicate'; readonly result: Uint8Array }
-  | { readonly verdict: 'stale_seq' | 'session_evicted' | 'session_conflict' };
+  | { readonly verdict: 'stale_seq' | 'session_evicted' | 'session_conflict' | 'session_rewound' };
 
 /** The number of sessions that one step of the state digest hashes. */
 const HASHED_PER_STEP = 500;
@@ -51,6 +53,9 @@ const SESSION_OVERHEAD_BYTES = 256;
  * It is bounded in sessions and bytes, and evicts the session that was least recently executed or answered as a
  * duplicate, in log order. A bounded set of evicted ids lets a late retry be refused instead of executed again. Once
  * that set has dropped an id, an unknown client that starts with seq > 1 may be such a retry, and is refused too.
+ *
+ * A retry is also refused if a rewind has covered one of its keys since. The cached result may tell of a write that is gone.
+ * Executing it again is no remedy: the write may be older than the rewind's time, or be brought back by another rewind.
  */
 export class Sessions {
   /** The live sessions by client id (a byte string), least recently used first. */
@@ -87,7 +92,7 @@ export class Sessions {
   }
 
   /** Decides whether a command executes. `digest` distinguishes a retry from another request with the same seq. */
-  admit(client: KeyString, seq: number, digest: number): Admission {
+  admit(client: KeyString, seq: number, digest: number, keysOf: () => readonly KeyString[] = () => []): Admission {
     const kept = this.#live.get(client);
     if (kept === undefined) {
       const isLate = this.#evicted.has(client) || (this.#hasForgotten && seq > 1);
@@ -97,7 +102,20 @@ export class Sessions {
     if (seq < kept.seq) return { verdict: 'stale_seq' };
     if (digest !== kept.digest) return { verdict: 'session_conflict' };
     this.#keep(client, { ...kept, touched: ++this.#clock });
+    if (kept.rewound !== undefined && mayCover(kept.rewound, keysOf())) return { verdict: 'session_rewound' };
     return { verdict: 'duplicate', result: kept.result };
+  }
+
+  /** Notes a rewind of the keys with `prefix` in every session. The order of use stays. */
+  onRewind(prefix: KeyString): void {
+    for (const [client, kept] of this.#live) {
+      const { rewound: earlier = prefix } = kept;
+      let length = 0;
+      while (length < earlier.length && earlier[length] === prefix[length]) length++;
+      const session = { ...kept, rewound: earlier.slice(0, length) };
+      this.#live.set(client, session);
+      this.#dirty.set(PREFIX.session + client, session);
+    }
   }
 
   /** Caches the result of an admitted command, and evicts other sessions to stay within the bounds. */
@@ -215,8 +233,9 @@ function* hashImage(
 ): Generator<undefined, void> {
   let count = 0;
   for (const value of numbers) hasher.number(value);
-  for (const [client, { touched, seq, digest, result }] of live) {
+  for (const [client, { touched, seq, digest, result, rewound }] of live) {
     hasher.text(client);
+    if (rewound !== undefined) hasher.text(`rewound ${rewound}`);
     for (const value of [touched, seq, digest]) hasher.number(value);
     hasher.bytes(result);
     if (++count % HASHED_PER_STEP === 0) yield;
@@ -226,6 +245,10 @@ function* hashImage(
     hasher.number(ordinal);
     if (++count % HASHED_PER_STEP === 0) yield;
   }
+}
+
+function mayCover(prefix: KeyString, keys: readonly KeyString[]): boolean {
+  return keys.length === 0 || keys.some((key) => key.startsWith(prefix));
 }
 
 function bytesOf(client: KeyString, result: Uint8Array): number {
@@ -245,10 +268,13 @@ function encodeNumber(value: number): Uint8Array {
   return record;
 }
 
-function encodeSession({ touched, seq, digest, result }: KeptSession): Uint8Array {
-  const head = varintSize(touched) + varintSize(seq) + varintSize(digest);
+/** A record with `rewound` begins with a zero, which `touched` never is, and with that prefix behind its length. */
+function encodeSession({ touched, seq, digest, result, rewound }: KeptSession): Uint8Array {
+  const mark = rewound === undefined ? [] : [0, ...encodeNumber(rewound.length), ...latin1ToBytes(rewound)];
+  const head = mark.length + varintSize(touched) + varintSize(seq) + varintSize(digest);
   const record = new Uint8Array(head + result.length);
-  let at = writeVarint(record, 0, touched);
+  record.set(mark);
+  let at = writeVarint(record, mark.length, touched);
   at = writeVarint(record, at, seq);
   at = writeVarint(record, at, digest);
   record.set(result, at);
@@ -257,11 +283,13 @@ function encodeSession({ touched, seq, digest, result }: KeptSession): Uint8Arra
 
 function decodeSession(key: string, record: Uint8Array): KeptSession {
   return decodeRecord(`session ${JSON.stringify(key)}`, record, (reader) => {
-    const touched = reader.varint();
+    const first = reader.varint();
+    const mark = first === 0 && { rewound: latin1Slice(record, reader.take(reader.varint()), reader.at) };
+    const touched = first === 0 ? reader.varint() : first;
     const seq = reader.varint();
     const digest = reader.varint();
     const result = record.slice(reader.at);
     decodeResult(result);
-    return { touched, seq, digest, result };
+    return { touched, seq, digest, result, ...mark };
   });
 }

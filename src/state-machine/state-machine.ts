@@ -15,9 +15,11 @@ import type { Revision } from '../base/brand.js';
 import { KvorumError } from '../base/errors/error.js';
 import { LIMITS } from '../base/limits.js';
 import type { RisingClock } from '../base/rising-clock.js';
+import { stringOf } from '../commands/arguments.js';
+import { keysOfCommand } from '../commands/command-keys.js';
 import { passesRewind } from '../commands/revert-calls.js';
 import { scriptTimeIn } from '../kv/batch-notes.js';
-import { BatchReader, withoutLargeReceipt } from '../kv/batch-reader.js';
+import { asCommand, BatchReader, withoutLargeReceipt } from '../kv/batch-reader.js';
 import { lagOf } from '../kv/batch-time.js';
 import { PROGRESS_WORK, WORK } from '../commands/budget.js';
 import { stageCalls, type StagedCalls } from '../commands/execute.js';
@@ -31,7 +33,7 @@ import type { DecodedCommand } from '../kv/command-decoder.js';
 import { digestCommand } from './command-digest.js';
 import { CommandFailure, failureOf } from '../kv/containment.js';
 import { DecodeError } from '../kv/decode-error.js';
-import { ADMISSION_LEVEL, levelOf } from '../kv/feature-level.js';
+import { ADMISSION_LEVEL, levelOf, REWOUND_SESSIONS_LEVEL } from '../kv/feature-level.js';
 import { ChangeHistory } from '../kv/history.js';
 import { allOf } from '../kv/layers.js';
 import { areRenewals, withQueuedKey } from '../kv/locks.js';
@@ -87,11 +89,14 @@ export class KvStateMachine {
   #light: LightTransaction | null = null;
   #work = 0;
   #progressAt = PROGRESS_WORK;
+  /** True if the group had reached REWOUND_SESSIONS_LEVEL before the current entry. */
+  #withdrawsResults: boolean;
 
   private constructor(state: KvState, sessions: Sessions) {
     this.#state = state;
     this.#sessions = sessions;
     this.reader = state;
+    this.#withdrawsResults = state.level >= REWOUND_SESSIONS_LEVEL;
   }
 
   /**
@@ -189,6 +194,11 @@ export class KvStateMachine {
   #end(commands: number): void {
     this.#state.removeExpired(REMOVED_MIN + REMOVED_PER_COMMAND * commands);
     this.#light = null;
+    if (!this.#withdrawsResults && this.#state.level >= REWOUND_SESSIONS_LEVEL) {
+      this.#withdrawsResults = true;
+      // A rewind at a lower level has left no trace of its prefix, or of the sessions before it.
+      if (this.#state.rewindId !== 0) this.#sessions.onRewind('');
+    }
     this.#state.end();
   }
 
@@ -271,7 +281,7 @@ export class KvStateMachine {
     { client, seq }: { client: KeyString; seq: number },
   ): CommandResult | CommandFailure {
     const digest = digestCommand(command);
-    const admission = this.#sessions.admit(client, seq, digest);
+    const admission = this.#sessions.admit(client, seq, digest, () => keysOfCommand(asCommand(command)));
     if (admission.verdict === 'execute') {
       const outcome = this.#run(command, true);
       if (outcome instanceof CommandFailure) return outcome;
@@ -305,7 +315,10 @@ export class KvStateMachine {
     const { replies, tx } = this.#stageCalls(calls, wantsReplies);
     const { events, published } = tx;
     if (calls.list[0]?.name === EVICT) state.evictedKeys += tx.changes.size;
+    const { rewindId } = state;
     if (this.#commit(tx) && events !== null && events.length < EVENTS_MAX) state.history?.explain({ events });
+    if (state.rewindId !== rewindId && state.isRewinding && this.#withdrawsResults)
+      this.#sessions.onRewind(stringOf(calls.list[0]?.args[2] ?? new Uint8Array(0)));
     const result = { revision: state.revision, operations: NO_RESULTS, error: null, duplicate: false, replies };
     return published.length === 0 ? result : { ...result, published };
   }

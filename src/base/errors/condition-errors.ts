@@ -122,4 +122,12 @@ export const CONDITION_ERRORS = {
     retry: 'never',
     help: 'Two processes share a client_id, or a sequence number was used twice.',
   },
+  session_rewound: {
+    title: 'The request has run before a rewind of its keys',
+    http: 409,
+    resp: 'SESSIONREWOUND',
+    exit: 6,
+    retry: 'never',
+    help: 'The repetition had no effect, and the rewind may have taken back the first run. Read back, and if the write is missing, send it with a higher seq.',
+  },
 } satisfies Record<string, ErrorSpec>;

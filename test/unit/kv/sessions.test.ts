@@ -1,4 +1,6 @@
 import t from 'tap';
+import { rewindCommand } from '../../../src/commands/revert-calls.js';
+import { REWOUND_SESSIONS_LEVEL } from '../../../src/kv/feature-level.js';
 import { KvStateMachine, type Command, type CommandResult, type Operation } from '../../../src/state-machine/index.js';
 import { bytes, fresh, MapBase, put, run, textOf } from './support.js';
 
@@ -178,4 +180,53 @@ t.test('only what changed since the last checkpoint is written', async (t) => {
   run(machine, as('b', 1));
   const changed = [...machine.freeze().changes()].map(([key]) => key);
   t.strictSame(changed, ['dk-b', 'sb']);
+});
+
+t.test('a retry is refused after a rewind of its keys, and never executed again', async (t) => {
+  const base = new MapBase();
+  let machine = KvStateMachine.open(base, null, BOUNDS);
+  const rewind = (id: number, prefix: string, level: number): void => {
+    for (const isClosed of [true, false]) {
+      const { calls } = rewindCommand({ id, isClosed }, prefix);
+      run(machine, { operations: [], calls: { ...calls!, level } });
+    }
+  };
+  const job = (key: string, seq = 1): unknown =>
+    outcome(run(machine, as(key, seq, { op: 'increment', key, delta: 1n })));
+  const [EXECUTED, DUPLICATE] = [
+    ['executed', 'created'],
+    ['duplicate', 'created'],
+  ];
+
+  t.strictSame(job('old'), EXECUTED);
+  rewind(1, '', 9);
+  t.strictSame(job('old'), DUPLICATE, 'level 9 keeps its meaning');
+  run(machine, { operations: [], level: REWOUND_SESSIONS_LEVEL });
+  t.equal(job('old'), 'session_rewound', 'the next level makes up for that');
+
+  t.strictSame([job('cart:1'), job('price:1')], [EXECUTED, EXECUTED]);
+  rewind(2, 'price:', REWOUND_SESSIONS_LEVEL);
+  machine = reopened(machine, base);
+  t.strictSame([job('cart:1'), job('price:1'), job('old')], [DUPLICATE, 'session_rewound', 'session_rewound']);
+  rewind(3, 'print:', REWOUND_SESSIONS_LEVEL);
+  t.strictSame(
+    [job('cart:1'), job('price:1')],
+    [DUPLICATE, 'session_rewound'],
+    'a later rewind does not hide an earlier one',
+  );
+  t.strictSame(
+    ['cart:1', 'price:1'].map((key) => textOf(machine.reader.get(key))),
+    ['1', '1'],
+  );
+
+  t.strictSame(
+    [job('price:1', 2), job('price:1', 2)],
+    [
+      ['executed', 'replaced'],
+      ['duplicate', 'replaced'],
+    ],
+  );
+  rewind(4, '', REWOUND_SESSIONS_LEVEL);
+  machine = reopened(machine, base);
+  t.strictSame([job('cart:1'), job('price:1', 2)], ['session_rewound', 'session_rewound']);
 });

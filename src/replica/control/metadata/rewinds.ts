@@ -5,6 +5,7 @@ import type { Clock } from '../../../base/clock.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { Scheduler } from '../../../base/scheduler.js';
 import { rewindCommand } from '../../../commands/revert-calls.js';
+import { REWOUND_SESSIONS_LEVEL } from '../../../kv/feature-level.js';
 import type { KvReader, Operation } from '../../../kv/types.js';
 import { isLeaderless, type AnyMember, type OrderedGroupMember } from '../../groups/any-member.js';
 import type { LeaderlessMember } from '../../groups/leaderless/member.js';
@@ -65,16 +66,16 @@ export class Rewinds {
 
   /** Lets the local leaders log what their groups lack. A leader that has an outdated record changes nothing, since ids only rise. */
   check(): void {
-    const { id = 0 } = this.record ?? {};
+    const { id = 0, prefix = '' } = this.record ?? {};
     if (id === 0) return;
     for (const member of this.#options.members.values()) {
       if (isLeaderless(member) || !member.isLeader || member.closed || this.#proposing.has(member)) continue;
-      const { isRewinding = false, rewindId = 0 } = member.reader;
+      const { isRewinding = false, level = 0, rewindId = 0 } = member.reader;
       const isClosed = this.closing(parseGroupId(member.group).keyspace) !== 0;
       if (isClosed ? rewindId >= id : !isRewinding || rewindId > id) continue;
       this.#proposing.add(member);
       const end = (): void => void this.#proposing.delete(member); // The next check repeats a command that has failed.
-      submitTo(member, rewindCommand({ id, isClosed })).then(end, end);
+      submitTo(member, rewindCommand({ id, isClosed }, level >= REWOUND_SESSIONS_LEVEL ? prefix : '')).then(end, end);
     }
   }
 

@@ -19,7 +19,13 @@ import { decodeResult, encodeResult } from '../../../state-machine/result-codec.
 import { closedGroup } from '../common/reads.js';
 
 const KIND = { put: 0, result: 1, failure: 2, closed: 3 } as const;
-const RESULT_ERRORS: readonly CommandResult['error'][] = [null, 'stale_seq', 'session_evicted', 'session_conflict'];
+const RESULT_ERRORS: readonly CommandResult['error'][] = [
+  null,
+  'stale_seq',
+  'session_evicted',
+  'session_conflict',
+  'session_rewound',
+];
 /** The results of an entry must fit one frame, beside other messages. */
 const BYTES_MAX = LIMITS.frameBytes / 2;
 

@@ -37,7 +37,7 @@ export type Answered = ForwardedAnswer & AnswerContext;
 const AnswerType = messageType('peer.ClientAnswerBody');
 
 const KNOWN_STATUSES: ReadonlySet<string> = new Set(STATUSES);
-const RESULT_ERRORS = ['stale_seq', 'session_evicted', 'session_conflict'] as const;
+const RESULT_ERRORS = ['stale_seq', 'session_evicted', 'session_conflict', 'session_rewound'] as const;
 const INTEGER = /^-?\d{1,19}$/;
 
 export function encodeAnswer(
