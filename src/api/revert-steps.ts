@@ -12,6 +12,9 @@ import { readOf, submitted } from './resp/keyspace-promises.js';
 /** The time for which a hurried archiver polls quickly, and so answers the next hurry sooner. It spans a short rewind. */
 const HURRY_MS = 3000;
 
+/** The time for which an opening waits for a slow replica. With a usual pause, it stays below a client's longest wait. */
+const DRAIN_MS = 2000;
+
 /** Throws unless the cluster can undo and rewind. */
 export function systemFor({ system }: Router): SystemControl {
   if (system === undefined) {
@@ -56,12 +59,12 @@ function isLeaderless(router: Router, name: string): boolean {
   return router.keyspace(name)?.can.order === false;
 }
 
-/** Lets all replicas follow the record now. The members of leaderless keyspaces must confirm that, unless `isOptional`. */
-async function settle(router: Router, { keyspaces }: Pick<Rewind, 'keyspaces'>, isOptional = false): Promise<void> {
+/** Lets all replicas follow the record now. The members of leaderless keyspaces must confirm that. */
+async function settle(router: Router, { keyspaces }: Pick<Rewind, 'keyspaces'>): Promise<void> {
   const leaderless = keyspaces.filter((name) => isLeaderless(router, name));
   const settled = router.clientOrders.runEverywhere({ kind: 'rewind' });
   // A group with a leader is closed through its log, so a slow replica need not hold up the step.
-  if (leaderless.length === 0 || isOptional) return;
+  if (leaderless.length === 0) return;
   const [first] = (await settled).unconfirmed;
   if (first === undefined) return;
   const detail = `${leaderless.join(', ')} can be rewound only with every replica, and ${first.replica} has not confirmed: ${first.why}`;
@@ -73,9 +76,13 @@ export async function stepRewind(router: Router, step: RewindStep): ReturnType<R
   if (step.step === 'close') checkClosable(router, step.keyspaces);
   const { last, revision } = await readOf(system.group, 'linearizable', {}, readRewind);
   const rewind = rewindAfter(last, step, Math.ceil(router.nowMs()));
-  // A member that opened without the last writes would show half of the rewind.
-  if (step.step === 'open' && step.id !== 0 && last?.abandonedMs !== null && rewind !== last)
-    await settle(router, rewind);
+  if (step.step === 'open' && last?.endedMs === null) {
+    // A leaderless member that opened without the last writes would show half of the rewind.
+    const needsAll = step.id !== 0 && last.abandonedMs !== null;
+    if (needsAll && last.keyspaces.some((name) => isLeaderless(router, name))) await settle(router, rewind);
+    // A write in flight could land after the opening, and so overtake a refused one of its pipeline.
+    else await router.clientOrders.runEverywhere({ kind: 'rewind', withinMs: DRAIN_MS });
+  }
   if (
     rewind !== last &&
     (await submitted(system.group, { operations: [rewindPut(rewind, revision)] })).operations[0]?.status === 'unmet'
@@ -83,7 +90,7 @@ export async function stepRewind(router: Router, step: RewindStep): ReturnType<R
     throw new KvorumError('busy', 'Several commands change the rewind at once');
   // The first round closes every member. Only the second one can fetch their last writes.
   if (step.step === 'close') await settle(router, rewind).then(() => settle(router, rewind));
-  else if (step.step === 'open') await settle(router, rewind, true);
+  else if (step.step === 'open') void router.clientOrders.runEverywhere({ kind: 'rewind' });
   return { rewind, nowMs: Math.ceil(router.nowMs()) };
 }
 

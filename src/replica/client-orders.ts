@@ -81,9 +81,11 @@ export type WaiterOrder =
   | { readonly kind: 'await'; readonly hashes: readonly number[] }
   | { readonly kind: 'serve'; readonly pushes: readonly Push[] };
 
-/** Lets a replica follow the record of a rewind at once (control/metadata/rewinds.ts). */
+/** Lets a replica follow the record of a rewind at once (control/metadata/rewinds.ts), and pause its Redis clients. */
 interface RewindOrder {
   readonly kind: 'rewind';
+  /** The time that a replica has, if it is less than usual. */
+  readonly withinMs?: number;
 }
 
 /** Counts the load for a time. The result is the replica's id with its `Report` (load/tally.ts), as JSON. */
@@ -106,6 +108,8 @@ export interface ClientPort {
   obey(order: ClientOrder): readonly string[];
   /** True while a write has begun, and its outcome is not known yet. */
   readonly hasOpenWrites: boolean;
+  /** Pauses the keyspaces of the running rewind. Returns true once no write to them is in flight. */
+  pauseForRewind?(): boolean;
 }
 
 /** A replica that has not confirmed an order. */
@@ -259,17 +263,14 @@ export class ClientOrders {
 
   /** A pause is complete only when the earlier writes have ended, so that no client changes a key after its OK. */
   async #complete(order: Order): Promise<readonly string[] | string> {
-    const { load, scheduler, self, settleRewind, timeoutMs } = this.#options;
+    const { load, scheduler, self, timeoutMs } = this.#options;
     if (order.kind === 'sample')
       return await load.sample(order.ms).then(
         (report) => [JSON.stringify({ replica: self, ...report })],
         (error: unknown) => toKvorumError(error).message,
       );
     if (order.kind === 'rewind')
-      return await Promise.resolve(settleRewind?.()).then(
-        () => [],
-        (error: unknown) => toKvorumError(error).message,
-      );
+      return await this.#followRewind(order).catch((error: unknown) => toKvorumError(error).message);
     const results = this.runHere(order);
     if (order.kind !== 'pause') return results;
     // Once the pause has ended, new writes could keep this waiting.
@@ -281,12 +282,22 @@ export class ClientOrders {
     return results;
   }
 
+  async #followRewind({ withinMs }: RewindOrder): Promise<readonly string[]> {
+    const { clock, scheduler, settleRewind, timeoutMs } = this.#options;
+    const untilMs = clock.monotonicMs() + (withinMs ?? timeoutMs);
+    await settleRewind?.();
+    while ([...this.#ports].some((port) => port.pauseForRewind?.() === false) && clock.monotonicMs() < untilMs)
+      await new Promise<void>((resolve) => scheduler.after(POLL_MS, resolve));
+    return [];
+  }
+
   /** Resolves to the results of the order at one peer, or to the reason why there are none. */
   async ask(to: ReplicaId, order: Order | WaiterOrder): Promise<readonly string[] | string> {
     const { peers, timeoutMs } = this.#options;
     if (peers?.isUp(to) !== true) return DOWN;
     if (peers.isStopping(to)) return STOPPING;
-    const waitMs = order.kind === 'sample' ? order.ms + REPORT_MS_MAX : 2 * timeoutMs;
+    const usualMs = order.kind === 'sample' ? order.ms + REPORT_MS_MAX : 2 * timeoutMs;
+    const waitMs = (order.kind === 'rewind' ? order.withinMs : undefined) ?? usualMs;
     const answer = await peers.ask(to, Buffer.from(JSON.stringify(order)), waitMs);
     if (typeof answer !== 'string') return parse(answer) as readonly string[];
     return peers.isUp(to) ? answer : DOWN;

@@ -87,7 +87,7 @@ t.test('restore --rewind', async (t) => {
     await until('orders after the rewind', () => audits.has(true));
     closed.abort();
     await customers;
-    t.strictSame([unsound, [...errors].filter((error) => error !== 'LOADING')], [[], []]);
+    t.strictSame([unsound, [...errors].filter((error) => error !== 'REWINDING')], [[], []]);
     t.ok(Number(await redis.get('{shop}next')) >= JOBS);
     for (const job of await queue.getDelayed()) await job.promote();
     await until('every job of that moment', () => ran.size >= JOBS);
@@ -193,8 +193,11 @@ t.test('restore --rewind', async (t) => {
     });
     await t.rejects(dying, /killed/);
     for (const place of [0, 1, 2]) {
-      await t.rejects(site.redis(t, place).get('p:1'), /^LOADING /);
-      await t.rejects(site.redis(t, place).set('q:1', 'x'), /^LOADING /);
+      const client = site.redis(t, place);
+      await Promise.all([
+        t.rejects(client.get('p:1'), /^REWINDING /),
+        t.rejects(client.set('q:1', 'x'), /^REWINDING /),
+      ]);
     }
     t.equal(await site.redis(t, 0, { db: 1 }).set('other', '1'), 'OK');
     const advice = await retryUntil('the warning', async () => {

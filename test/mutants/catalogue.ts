@@ -19,6 +19,7 @@ import { FULL_SYNC_MUTANTS } from './catalogue/full-sync.js';
 import { MERGING_MUTANTS } from './catalogue/merging.js';
 import { ARCHIVE_MUTANTS } from './catalogue/archive.js';
 import { REVERT_MUTANTS } from './catalogue/revert.js';
+import { REWIND_CLIENT_MUTANTS } from './catalogue/rewind-clients.js';
 import { CALM_MUTANTS } from './catalogue/calm.js';
 import { MIXED_MUTANTS } from './catalogue/mixed.js';
 import { ORIGIN_MUTANTS } from './catalogue/origins.js';
@@ -59,6 +60,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...FLOOR_MUTANTS,
   ...ARCHIVE_MUTANTS,
   ...REVERT_MUTANTS,
+  ...REWIND_CLIENT_MUTANTS,
   ...UPGRADE_MUTANTS,
   ...REDIS_MUTANTS,
   ...LIGHT_MUTANTS,

@@ -31,6 +31,8 @@ import type { Notifications } from './notifications.js';
 import type { Pause } from './pause.js';
 import type { PlacedSession } from './placed-session.js';
 import type { Rate } from './rate.js';
+import type { RewindPause } from './rewind-pause.js';
+import type { RewindWait } from './rewind-wait.js';
 import type { RespVersion } from './reply-writer.js';
 import { hostIn } from './client-host.js';
 import type { ScanCursors } from './scan-cursors.js';
@@ -90,6 +92,7 @@ export interface ServerView {
   readonly sentinel: SentinelMonitor;
   readonly yieldedSlots: YieldedSlots;
   readonly pause: Pause;
+  readonly rewinds: RewindPause;
   readonly orders: ClientOrders;
   readonly watched: WatchedKeys;
   readonly argumentHeap: ArgumentHeap;
@@ -188,6 +191,7 @@ export interface Client extends PushTarget {
   /** The keyspace of `database` at the time of SELECT. */
   readonly keyspace: Keyspace;
   readonly gate: { readonly isRefusing: boolean; onSelectRefused(database: number, isUnexpected: boolean): void };
+  readonly rewindWait: RewindWait;
   noEvict: boolean;
   /** True if reads other than TOUCH leave the idle times of keys as they are. */
   noTouch: boolean;

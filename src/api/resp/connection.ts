@@ -19,11 +19,12 @@ import { addressText, trackerOf, type Client, type ClientBuffers, type ServerVie
 import { lingeringClose } from './lingering-close.js';
 import { findCommand } from './command-lookup.js';
 import { GET } from './commands/calls.js';
-import type { AnyReadCommand, PendingPlan } from './commands/command.js';
+import type { AnyReadCommand, PendingPlan, RespCommand } from './commands/command.js';
 import type { DataCommands } from './data-commands.js';
 import { flushOthers } from './commands/cross-keyspace.js';
 import { DatabaseGate } from './database-gate.js';
 import { Dispatcher } from './dispatcher.js';
+import { HeldCommands } from './held-commands.js';
 import { LOGIN_PAUSE_BYTES } from './limits.js';
 import { LoadTraces } from './load-traces.js';
 import type { Lookups } from './lookups.js';
@@ -38,6 +39,7 @@ import type { ReplyMode } from './reply-mode.js';
 import { isHeavyRead } from './read-order.js';
 import { PushLimit } from './push-limit.js';
 import type { RespVersion } from './reply-writer.js';
+import { RewindWait } from './rewind-wait.js';
 import { lostRights } from './rights.js';
 import { PHASE } from './slots.js';
 import { ClientSubscriber } from './subscriber.js';
@@ -111,6 +113,9 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   keyspace: Keyspace;
   account: Client['account'];
   readonly gate = new DatabaseGate(this);
+  readonly rewindWait = new RewindWait(this);
+  readonly held: HeldCommands;
+  receivedBytes = 0;
   readonly subscriber: ClientSubscriber;
   readonly time: RisingClock;
   readonly replies: ReplyQueue;
@@ -174,6 +179,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     this.replies = new ReplyQueue(this, this.#query, (message) => errorUnderPolicy(this, message));
     this.#dispatcher = new Dispatcher(this);
     this.#data = this.#dispatcher.data;
+    this.held = new HeldCommands(this, this.#data);
     this.subscriber = new ClientSubscriber(server.pubsub, server.subscriptionBudget, this);
     this.time = new RisingClock(server.clock);
     this.#pushLimit = new PushLimit(server.limits);
@@ -271,11 +277,23 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
 
   /** True while a write has begun and has no result. A blocked command does not count: a pause holds back its pop. */
   get hasOpenWrites(): boolean {
+    return this.#hasPending((command) => command.kind === 'write' || writes(command));
+  }
+
+  /** True while a write to one of these keyspaces is neither answered nor held. */
+  hasWritesInFlight(keyspaces: readonly string[]): boolean {
+    return this.#hasPending(
+      ({ kind }, slot) =>
+        kind === 'write' && !this.held.has(slot) && keyspaces.includes(this.#data.keyspaceOf(slot).name),
+    );
+  }
+
+  #hasPending(matches: (command: RespCommand, slot: number) => boolean): boolean {
     const { slots } = this.replies;
     const end = slots.tail - Number(this.#data.blocking?.isBlocked === true);
     for (let token = slots.head; token < end; token++) {
       const command = slots.phase(token) === PHASE.pending ? slots.command(token) : null;
-      if (command !== null && (command.kind === 'write' || writes(command))) return true;
+      if (command !== null && matches(command, token)) return true;
     }
     return false;
   }
@@ -313,6 +331,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     }
     if (this.#query.length >= LIMITS.largeValueBytes) this.server.router.onLargeData();
     this.#query.append(chunk, this.replies.slots.size > 0);
+    this.receivedBytes += chunk.length;
     if (this.server.quota !== null) this.#countBytes(chunk.length);
     this.lastActiveMs = this.server.clock.monotonicMs();
     if (this.server.router.load.isOn)
@@ -324,6 +343,14 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     if (this.#stalled && this.#query.length > (this.#mustLogIn ? LOGIN_PAUSE_BYTES : limits.queryPauseBytes))
       this.#pause();
     this.#countBuffers();
+  }
+
+  get consumedBytes(): number {
+    return this.receivedBytes - this.#query.length;
+  }
+
+  get isInputPaused(): boolean {
+    return this.#paused;
   }
 
   /** Leaves the received requests in the query buffer while new connections are accepted. */
@@ -486,6 +513,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   onPut(token: number, _created: boolean, revision: number, dot?: Dot): void {
     if (this.#data.throttle.laneHolds !== null) this.#data.throttle.release(token);
     if (this.#closed) return this.replies.releaseHeap(token);
+    if (this.held.size > 0) this.held.onWritten(token);
     this.replies.observerOf(token)?.onPut?.(revision, dot);
     this.replies.settleOk(token);
     this.scheduleFlush();
@@ -506,7 +534,10 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     // Messages are published even if the client has disconnected, because the script has run.
     for (const message of result.published ?? []) this.subscriber.publish(message);
     if (this.#closed) return this.replies.releaseHeap(token);
-    this.server.lookups.countPrevious(this.replies.slots.state(token) as PendingPlan, result, this.database);
+    if (this.held.size > 0) this.held.onWritten(token);
+    const plan = this.replies.slots.state(token) as PendingPlan | null;
+    if (plan?.submitted) plan.submitted = null;
+    this.server.lookups.countPrevious(plan as PendingPlan, result, this.database);
     this.replies.observerOf(token)?.onResult?.(result);
     this.replies.settle(token, PHASE.result, result);
     if (result.published !== undefined) this.replies.endReply();
@@ -566,6 +597,10 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   }
 
   fail(token: number, error: KvorumError): void {
+    if (this.#closed || !this.held.takesFailed(token, error)) this.refuse(token, error);
+  }
+
+  refuse(token: number, error: KvorumError): void {
     this.#data.throttle.release(token);
     this.#data.flushes?.onError(token, error);
     if (this.#closed) return this.replies.releaseHeap(token);
@@ -642,9 +677,12 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     this.#onDrained();
     this.#busyMs = 0;
     this.#data.reads.serveWaiting();
+    if (this.held.size > 0) this.held.advance();
     if (this.#stalled || this.#scanner.refusal !== null) this.#process(nowMs);
     this.#flushing = false;
     this.#data.reads.serveWaiting();
+    // A command that was refused within this flush has scheduled none.
+    if (this.held.size > 0) this.held.advance();
     if (this.#closed) return;
     this.#send();
     this.replies.accounting.flush(nowMs);
@@ -661,7 +699,8 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     if (this.#stalled) {
       if (this.#data.blocking?.isBlocked === true) this.#resume();
       // Only a keyspace's result, the end of a pause, freed heap and the socket's `drain` event wake the connection.
-      const isQueued = this.server.pause.has(this) || this.server.argumentHeap.isWaiting(this);
+      const { argumentHeap, pause, rewinds } = this.server;
+      const isQueued = pause.has(this) || argumentHeap.isWaiting(this) || (!this.gate.isOpen && rewinds.has(this));
       const isWoken = replies.pending > 0 || replies.blocked || this.#dispatcher.isHeld || isQueued;
       if (this.#outOfBudget || !isWoken) this.scheduleFlush();
       return;
@@ -827,7 +866,9 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     this.subscriber.end();
     this.server.monitors.delete(this);
     this.server.tracking?.forget(this);
+    this.held.close();
     this.server.pause.forget(this);
+    this.server.rewinds.forget(this);
     this.server.argumentHeap.leave(this);
     this.watches.clear();
     this.transaction?.release();

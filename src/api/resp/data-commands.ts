@@ -1,14 +1,15 @@
 import { revision } from '../../base/brand.js';
-import { toKvorumError } from '../../base/errors/error.js';
+import { toKvorumError, type KvorumError } from '../../base/errors/error.js';
 import { pinHiddenClass } from '../../base/hidden-class.js';
 import { keysOfCommand } from '../../commands/command-keys.js';
 import type { Arguments } from '../../commands/definition.js';
 import { ALL_CALLS, callNamed, keysOf } from '../../commands/table.js';
 import type { Wait } from '../../commands/wait.js';
-import { callCommand } from '../../kv/batch-builder.js';
+import { callCommand, putOperation } from '../../kv/batch-builder.js';
 import { PROGRESS_ARGUMENTS } from '../../kv/command-fields.js';
 import type { Command, CommandResult } from '../../kv/types.js';
 import type { Keyspace, ReadOptions, ReadWaiter, WriteOptions, WriteWaiter } from '../../replica/router.js';
+import type { PartlyRewinding } from '../../replica/routing/partitioned/gathered-write.js';
 import { currentConsistency } from '../../replica/routing/supply.js';
 import { AwaitedPushes, mayPush } from './awaited-pushes.js';
 import { BlockingCall } from './blocking-call.js';
@@ -18,6 +19,7 @@ import { LIGHT_PLAN, SET } from './commands/calls.js';
 import type { AnyReadCommand, PendingPlan, RespCommand, WriteCommand } from './commands/command.js';
 import type { DatabaseGate } from './database-gate.js';
 import { FlushWatch } from './flush-watch.js';
+import type { HeldCommands, Started } from './held-commands.js';
 import { leaderlessRefusal } from './leaderless.js';
 import { inSession, PlacedSession } from './placed-session.js';
 import { ReadOrder, type ReadingConnection } from './read-order.js';
@@ -25,7 +27,8 @@ import { keysRead, readKeys } from './read-scope.js';
 import { redirection } from './redirection.js';
 import type { ReplyQueue } from './reply-queue.js';
 import { Refusal } from './replies.js';
-import type { Request } from './request.js';
+import { Request } from './request.js';
+import { readKept } from './request-scanner.js';
 import { readAs, writeRefusal } from './semisync.js';
 import { ownPartitions } from './shards.js';
 import { timeToLiveOf } from './time-to-live.js';
@@ -53,6 +56,7 @@ interface MutableRef {
 export interface DispatchedConnection extends Client, ReadWaiter, Omit<ReadingConnection, 'principal'>, WriteWaiter {
   readonly replies: ReplyQueue;
   readonly gate: DatabaseGate;
+  readonly held: HeldCommands;
   readonly keyspace: Keyspace;
   readonly request: Request;
   /** The name under which the connection's requests are counted; null if it has no quota. */
@@ -63,6 +67,8 @@ export interface DispatchedConnection extends Client, ReadWaiter, Omit<ReadingCo
   readonly isReleased: boolean;
   lastCommand: string;
   dismiss(): void;
+  /** Answers a slot with an error, which no rewind holds back. */
+  refuse(slot: number, error: KvorumError): void;
 }
 
 /** Why a command must not start yet, if it is to take effect in the order in which the connection has sent it. */
@@ -91,7 +97,7 @@ type OrderWait =
  * Each started command has a reply slot (slots.ts), which is open until the reply is written. Slots are numbered in
  * request order, and the next command gets the slot `slots.tail`.
  */
-export class DataCommands {
+export class DataCommands implements Started {
   readonly reads: ReadOrder;
   readonly throttle: Throttle;
   /** Null until the connection submits a call that is not light. */
@@ -119,6 +125,8 @@ export class DataCommands {
   #writesTo: Keyspace | null = null;
   /** The sessions in leaderless keyspaces with placed partitions. */
   #sessions: WeakMap<Keyspace, PlacedSession> | null = null;
+  /** The repeated commands in flight: writes to this keyspace with reads among them, writes to several, or only reads. */
+  #repeated: Keyspace | 'writes' | 'reads' | null = null;
 
   constructor(connection: DispatchedConnection) {
     this.#connection = connection;
@@ -135,7 +143,7 @@ export class DataCommands {
 
   /** True while the next command waits for something other than the connection's own replies. */
   get isHeld(): boolean {
-    return this.#awaitsWoken || this.throttle.isHeld;
+    return this.#awaitsWoken || this.throttle.isHeld || this.#connection.held.size > 0;
   }
 
   /** Starts a read or write, and returns null. Otherwise returns why the command has to wait, and to be offered again. */
@@ -312,7 +320,7 @@ export class DataCommands {
       if (spec.creates) this.#mayHaveWoken = true;
       for (const { key } of wait.sources) connection.server.peerWaiters.announce(keyspace.name, key);
       const followsWrites = connection.replies.pending > 0;
-      const blocking = { keyspace, spec, args, wait, consistency, followsWrites };
+      const blocking = { keyspace, spec, args, wait, consistency, followsWrites, earlier: connection.held };
       this.#blocking = new BlockingCall(connection, command, blocking, nowMs);
     }
     return null;
@@ -464,7 +472,7 @@ export class DataCommands {
     }
     this.#noteWaking(command, keys);
     this.#notePush(command, keys);
-    const kept: PendingPlan = { answer: plan.answer, oldValueKey: plan.oldValueKey };
+    const kept: PendingPlan = { answer: plan.answer, oldValueKey: plan.oldValueKey, submitted };
     const token = replies.open(command, kept, nowMs);
     const given = command.coversShard === true ? ownPartitions(connection.server, keyspace) : optionsOf(keyspace);
     const options = replies.admittedBytes === 0 ? given : { ...given, onProgress: keepAlive };
@@ -477,6 +485,80 @@ export class DataCommands {
       // The command could not be encoded, so the keyspace has not accepted it.
       connection.onError(token, toKvorumError(error));
     }
+  }
+
+  keyspaceOf(slot: number): Keyspace {
+    return this.reads.keyspaceOf(slot);
+  }
+
+  keysOf(slot: number): readonly string[] {
+    const isRead = this.#connection.replies.slots.command(slot)?.kind === 'read';
+    return isRead ? this.reads.keysOf(slot) : keysOfCommand(this.#writeIn(slot));
+  }
+
+  idle(): number {
+    return Number(this.blocking?.isBlocked === true);
+  }
+
+  onHeld(slot: number): readonly number[] {
+    this.throttle.release(slot);
+    return this.reads.onHeld(slot);
+  }
+
+  /** The command of a pending write. The hot paths build none, so their request is parsed again. */
+  #writeIn(slot: number): Command {
+    const { replies, server } = this.#connection;
+    const plan = replies.slots.state(slot) as PendingPlan | null;
+    if (plan?.submitted) return plan.submitted;
+    const command = replies.slots.command(slot) as WriteCommand;
+    const request = new Request();
+    readKept(replies.slots, slot, server.limits, request);
+    if (plan !== null) return callCommand(command.name, request, this.keyspaceOf(slot).limits);
+    const refTo = (at: number): MutableRef => ({
+      source: request.buffer,
+      start: request.start(at),
+      end: request.end(at),
+    });
+    const value = { ...refTo(command === SET ? 2 : 3), ttlMs: timeToLiveOf(command, request) };
+    return { operations: [putOperation(refTo(1), value)] };
+  }
+
+  /** Keeps program order by the rules of `start`, which cannot be used because the later slots are open already. */
+  repeat(slot: number, isAlone: boolean, rest: PartlyRewinding | null): boolean {
+    const command = this.#connection.replies.slots.command(slot) as AnyReadCommand | WriteCommand;
+    const keyspace = this.keyspaceOf(slot);
+    if (isAlone) this.#repeated = this.reads.lastWrite = null;
+    if (command.kind === 'read') return this.#repeatRead(keyspace, command, slot);
+    const mayOvertake = this.#repeated === 'reads' || this.reads.holdsWrites || keyspace.isRerouting === true;
+    if (mayOvertake && !isAlone) return false;
+    this.#repeated = this.#repeated === null || this.#repeated === keyspace ? keyspace : 'writes';
+    this.reads.lastWrite = slot;
+    if (rest === null) this.#repeatWrite(keyspace, command, slot);
+    else if (keyspace.isRerouting === true) this.#connection.refuse(slot, rest);
+    else rest.resume();
+    return true;
+  }
+
+  #repeatRead(keyspace: Keyspace, command: AnyReadCommand, slot: number): boolean {
+    const connection = this.#connection;
+    if ((this.#repeated ??= 'reads') === 'reads') {
+      this.#readAgain(keyspace, command, slot, connection);
+      return true;
+    }
+    const consistency = readAs({ keyspace, readOnly: connection.readOnly, server: connection.server });
+    if (this.#repeated !== keyspace || consistency instanceof Refusal || this.reads.mayBePostponed(command))
+      return false;
+    const keys = this.reads.keysOf(slot);
+    const isLocal = this.sessionIn(keyspace)?.hasForwarded !== true;
+    return isLocal && keyspace.readInOrder(consistency, connection, slot, keys.length > 0 ? keys : undefined);
+  }
+
+  #repeatWrite(keyspace: Keyspace, command: WriteCommand, slot: number): void {
+    const connection = this.#connection;
+    const submitted = this.#writeIn(slot);
+    const options = command.coversShard === true ? ownPartitions(connection.server, keyspace) : optionsOf(keyspace);
+    const joined = this.sessionIn(keyspace)?.request(keysOfCommand(submitted));
+    keyspace.submit(submitted, joined?.waiter ?? connection, slot, inSession(options, joined));
   }
 }
 

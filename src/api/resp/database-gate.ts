@@ -1,4 +1,4 @@
-import { toKvorumError } from '../../base/errors/error.js';
+import { toKvorumError, type KvorumError } from '../../base/errors/error.js';
 import { CALLS } from '../../commands/table.js';
 import type { Unwritten } from '../../replica/router.js';
 import { callsAddKeys, prepareUnwritten, TRIED_ARGUMENTS_MAX } from '../databases.js';
@@ -32,10 +32,11 @@ interface Preparation {
 
 /**
  * Keeps a connection's data commands out of the wrong database. They wait while an unwritten database is confirmed or
- * created, which keeps a pipeline in order, and are refused after a failed SELECT that the client has ignored.
+ * created, which keeps a pipeline in order, and are refused after a failed SELECT that the client has ignored. They also
+ * wait while a rewind has closed the database.
  */
 export class DatabaseGate {
-  /** True if no command needs `check`: the selected database has a keyspace, and nothing is refused. */
+  /** True if no command needs `check`: the selected database has a keyspace, and nothing waits or is refused. */
   isOpen = false;
   isHeld = false;
   readonly #connection: GatedConnection;
@@ -85,14 +86,22 @@ export class DatabaseGate {
 
   /** Returns true if the current request may run, and false if it must be retried after the next flush. */
   check(command: RespCommand): Refusal | boolean {
-    const { keyspace, lastActiveMs, lastCommand, request, server } = this.#connection;
+    const { keyspace, lastActiveMs, lastCommand, request, rewindWait, server } = this.#connection;
     if (this.#isOpening && !OPENING.has(lastCommand)) {
       this.#isOpening = false;
       if (GREETING.has(lastCommand) || isReadyCheck(request)) this.#refusal ??= this.#ifIgnored;
     }
-    if (!usesKeys(command, request)) return true;
-    if (this.#refusal !== null) return this.#refusal;
-    if (keyspace.unwritten === undefined) return (this.isOpen = true);
+    const isData = usesKeys(command, request);
+    if (isData && this.#refusal !== null) return this.#refusal;
+    // A blocking command has its own timeout, and waits for a rewind as for an element.
+    const waits = isData && !blocks(command, request);
+    const admitted = rewindWait.admitsRequest(waits ? keyspace : null);
+    if (admitted !== true) return admitted !== false && this.#refuseForRewind(command, admitted);
+    if (!isData) return true;
+    if (keyspace.unwritten === undefined) {
+      this.isOpen = !server.rewinds.isOn && !rewindWait.isRefusing;
+      return true;
+    }
     const addsKeys = this.#addsKeys(command, keyspace.unwritten);
     const known = this.#hasWaited || this.#prepared?.receivedMs === lastActiveMs ? this.#prepared : null;
     this.#hasWaited = false;
@@ -102,6 +111,12 @@ export class DatabaseGate {
     if (preparing === null) return true;
     void this.#wait(preparing, addsKeys);
     return false;
+  }
+
+  #refuseForRewind({ name }: RespCommand, error: KvorumError): Refusal {
+    // A refused WATCH counts as failed, so that the transaction behind it does not run unguarded.
+    if (name === 'watch' && this.#connection.transaction === null) this.#connection.watches.asked++;
+    return Refusal.of(error);
   }
 
   async #wait(preparing: Promise<void>, addsKeys: boolean): Promise<void> {
@@ -136,6 +151,10 @@ function runsScript({ flags, group }: CommandMetadata): boolean {
 
 function runsWritingScript(command: CommandMetadata): boolean {
   return runsScript(command) && !command.flags.includes('readonly');
+}
+
+function blocks(command: RespCommand, request: Request): boolean {
+  return 'blocks' in command && Boolean(command.blocks?.(request.copyArguments()));
 }
 
 function usesKeys(command: RespCommand, request: Request): boolean {

@@ -10,6 +10,7 @@ import { Blocked } from './blocked.js';
 import { tooManyArguments } from './checks.js';
 import { findCommand, fullName, unknownCommand } from './command-lookup.js';
 import type {
+  Answer,
   AnyReadCommand,
   LaterCommand,
   LocalCommand,
@@ -22,6 +23,7 @@ import { endTransaction, enqueue, execAsRead, isQueued } from './commands/transa
 import { DataCommands, type DispatchedConnection } from './data-commands.js';
 import { Refusal, wrongArity } from './replies.js';
 import type { Request } from './request.js';
+import { readKept } from './request-scanner.js';
 import { refusedTo } from './rights.js';
 import { maxMemoryRefusal } from './max-memory.js';
 import { needsMemory } from './metadata.js';
@@ -291,6 +293,8 @@ export class Dispatcher {
         if (command.followsWakeUps === true && this.data.awaitsWakeUps()) return false;
         // A pending script or transaction may have run FLUSHALL, which would delete the writes to the next keyspace.
         if (command.name === 'select' && this.data.flushes !== null && replies.pendingWrites > 0) return false;
+        // A read that a rewind refuses runs again in the selected keyspace.
+        if (command.name === 'select' && this.#awaited === 'overlapping' && replies.pending > 0) return false;
         const read = command.readFor?.(this.#connection.request);
         if (read !== undefined) return this.#inOrder(read, nowMs);
         const later = command.laterFor?.(this.#connection, this.#connection.request) ?? null;
@@ -362,9 +366,22 @@ export class Dispatcher {
       settle();
       connection.scheduleFlush();
     };
-    found.then(
-      (answer) => end(() => replies.answer(token, answer)),
-      (error: unknown) => end(() => replies.fail(token, toKvorumError(error))),
-    );
+    const onAnswer = (answer: Answer): void => end(() => replies.answer(token, answer));
+    const onError = (error: unknown): void => end(() => replies.fail(token, toKvorumError(error)));
+    found.then(onAnswer, (error: unknown) => {
+      if (toKvorumError(error).code !== 'rewinding') return onError(error);
+      const attempt = (isRepeated: boolean): Answer | Promise<Answer> =>
+        isRepeated ? this.#runAgain(command, token) : found;
+      connection.rewindWait.outlast(attempt).then(onAnswer, onError);
+    });
+  }
+
+  /** Uses the connection's own request, since a command that was made for one request may refer to that object. */
+  #runAgain(command: LaterCommand, token: number): Answer | Promise<Answer> {
+    const { replies, request, server } = this.#connection;
+    readKept(replies.slots, token, server.limits, request);
+    const found = command.run(this.#connection, request);
+    request.release();
+    return found;
   }
 }

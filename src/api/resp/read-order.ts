@@ -7,6 +7,7 @@ import { isFetched, isStillValid, ReadFloor } from '../../replica/routing/route/
 import type { FairShare } from '../../replica/fair-share.js';
 import { GET } from './commands/calls.js';
 import type { AnyReadCommand } from './commands/command.js';
+import type { HeldCommands } from './held-commands.js';
 import type { PlacedSession } from './placed-session.js';
 import type { ReplyQueue } from './reply-queue.js';
 import { PHASE } from './slots.js';
@@ -18,6 +19,7 @@ export interface ReadingConnection {
   readonly replies: Pick<ReplyQueue, 'pending' | 'releaseHeap' | 'slots'>;
   readonly principal: { readonly user: string | null };
   readonly closed: boolean;
+  readonly held: Pick<HeldCommands, 'size' | 'takesRead'>;
   sessionIn(keyspace: Keyspace): PlacedSession | null;
   /** Serves a read. Throws `checkpoint_corrupt`. */
   serve(slot: number, reader: KvReader, reply?: Reply): void;
@@ -121,7 +123,7 @@ export class ReadOrder {
     if (replies.pending > 0) this.#selected.push({ keyspace, end: replies.slots.tail });
   }
 
-  #keyspaceOf(slot: number): Keyspace {
+  keyspaceOf(slot: number): Keyspace {
     return this.#selected.find(({ end }) => slot < end)?.keyspace ?? this.#connection.keyspace;
   }
 
@@ -129,7 +131,7 @@ export class ReadOrder {
     return this.#connection.replies.slots.command(slot) as AnyReadCommand;
   }
 
-  #keysOf(slot: number): readonly KeyString[] {
+  keysOf(slot: number): readonly KeyString[] {
     return this.#commandOf(slot).keysIn?.(this.#connection.replies.slots.state(slot)) ?? [];
   }
 
@@ -154,10 +156,20 @@ export class ReadOrder {
     if (this.#detached.size > 0) this.#detached.delete(slot);
   }
 
+  /** Notes a command that a rewind has refused. Gives up the later reads that have come back, and returns their slots. */
+  onHeld(slot: number): readonly number[] {
+    const later = [...this.#waiting.keys()].filter((each) => each > slot);
+    for (const each of later) this.#waiting.delete(each);
+    this.#detached.delete(slot);
+    this.#isRepeatDue &&= this.#waiting.size > 0;
+    return later;
+  }
+
   /** Takes the answer to a read. Throws `checkpoint_corrupt`. */
   onReadable(slot: number, reader: KvReader, reply: Reply | undefined): void {
     const connection = this.#connection;
     if (connection.closed) return connection.replies.releaseHeap(slot);
+    if (connection.held.size > 0 && connection.held.takesRead(slot, this.#isPinned(slot))) return;
     if (this.#isPinned(slot)) return this.#servePinned(slot, reader);
     const isFirst = slot === connection.replies.slots.head || slot === this.#firstPending();
     if (isFirst && this.#admitOrPostpone(slot, reply)) {
@@ -170,6 +182,7 @@ export class ReadOrder {
 
   /** Queues the repetition of a read that one copy has failed. Routing cannot repeat it, since a first attempt may omit the keys. */
   onFailedAtCopy(slot: number, error: KvorumError, revision: number | null): void {
+    if (this.#connection.held.size > 0 && this.#connection.held.takesRead(slot, false)) return;
     this.#waiting.set(slot, { reader: null, error, revision });
     this.#isRepeatDue = true;
     this.#connection.scheduleFlush();
@@ -201,7 +214,7 @@ export class ReadOrder {
   #serveAboveFloor(slot: number, reader: KvReader, reply: Reply | undefined, moment: number): boolean {
     const connection = this.#connection;
     if (!this.#floor.admits(reader, moment)) return false;
-    connection.sessionIn(this.#keyspaceOf(slot))?.observeRead(this.#keysOf(slot), reader);
+    connection.sessionIn(this.keyspaceOf(slot))?.observeRead(this.keysOf(slot), reader);
     connection.serve(slot, reader, reply);
     if (connection.replies.pending > 0) this.#floor.raise(reader, moment);
     else this.#floor.clear();
@@ -231,7 +244,7 @@ export class ReadOrder {
 
   /** False if the member behind a local answer has stopped serving since, as after a move or a split. */
   #isValid(slot: number, { reader }: Answer): boolean {
-    return isStillValid(this.#keyspaceOf(slot), reader, this.#keysOf(slot)[0]);
+    return isStillValid(this.keyspaceOf(slot), reader, this.keysOf(slot)[0]);
   }
 
   /**
@@ -239,7 +252,7 @@ export class ReadOrder {
    * be older than its new one. Only a local state is kept, since it advances by itself.
    */
   #repeatAll(first: number): void {
-    this.#isRepeatDue = this.#connection.replies.pending > this.#waiting.size;
+    this.#isRepeatDue = this.#connection.replies.pending > this.#waiting.size + this.#connection.held.size;
     if (this.#isRepeatDue) return;
     this.#floor.clear();
     for (const [slot, answer] of [...this.#waiting].sort(([one], [other]) => one - other)) {
@@ -253,15 +266,15 @@ export class ReadOrder {
 
   #repeat(slot: number, onReadable: ReadWaiter['onReadable']): void {
     const onError = (_slot: number, error: KvorumError): void => this.#connection.fail(slot, error);
-    this.#start(this.#keyspaceOf(slot), this.#commandOf(slot), slot, { onReadable, onError });
+    this.#start(this.keyspaceOf(slot), this.#commandOf(slot), slot, { onReadable, onError });
   }
 
   /** A pinned read must not see the later writes. Only a GET can prove that, by the revision of its value, so other reads fail. */
   #repeatPinned(slot: number, { error, revision }: Failure): void {
     const connection = this.#connection;
-    if (this.#commandOf(slot) !== GET || !this.#keyspaceOf(slot).can.order || revision === null)
+    if (this.#commandOf(slot) !== GET || !this.keyspaceOf(slot).can.order || revision === null)
       return connection.fail(slot, notRepeated(error));
-    const [key = ''] = this.#keysOf(slot);
+    const [key = ''] = this.keysOf(slot);
     this.#repeat(slot, (_slot, reader, reply) => {
       if ((withoutUses(() => reader.get(key, true))?.modRevision ?? Infinity) <= revision)
         connection.serve(slot, reader, reply);

@@ -19,7 +19,10 @@ import type { Request } from './request.js';
 
 const MINUS = 45;
 const OK_BYTES = '+OK\r\n'.length;
-/** Requests are kept for SLOWLOG by reference. From a buffer larger than this, only KEPT_HEAD_BYTES are copied. */
+/**
+ * Requests are kept by reference, for SLOWLOG and in case a rewind refuses them. From a buffer larger than this, a slot
+ * that has its result keeps only a copy of KEPT_HEAD_BYTES.
+ */
 const KEPT_BUFFER_BYTES = 256 * 1024;
 const KEPT_HEAD_BYTES = 1024;
 /** Estimated heap bytes of an unanswered command, and of each argument (with its result) beyond a few. */
@@ -107,6 +110,8 @@ export class ReplyQueue {
   /** The slots whose state holds long keys as strings, in order; `#longKeyBytes` is their sum. */
   readonly #longKeys: { readonly token: number; readonly bytes: number }[] = [];
   #longKeyBytes = 0;
+  /** The last slot whose request is in a large buffer. */
+  #lastLarge = -1;
   /** The connection's input, which begins with the running request. */
   readonly #query: QueryBuffer;
   /** The writer for replies that cannot be sent yet. */
@@ -209,7 +214,8 @@ export class ReplyQueue {
       if (state !== null && command.group !== 'scripting') this.#countKeys(token, command);
     }
     this.replyMode.opened(token);
-    if (this.#owner.server.times.thresholdMs < Infinity) this.#keepRequest(token);
+    this.slots.keepRequest(token, this.#query.bytes, this.#query.start);
+    if (this.#query.bytes.length > KEPT_BUFFER_BYTES) this.#lastLarge = token;
     if (this.observer !== null) this.#observe(token, this.observer);
     return token;
   }
@@ -246,10 +252,10 @@ export class ReplyQueue {
     if (token >= this.slots.head) this.#countWide(token, admitted.count);
   }
 
-  #keepRequest(token: number): void {
-    const { bytes, start } = this.#query;
-    if (bytes.length <= KEPT_BUFFER_BYTES) this.slots.keepRequest(token, bytes, start);
-    else this.slots.keepRequest(token, Buffer.from(bytes.subarray(start, start + KEPT_HEAD_BYTES)), 0);
+  #shortenRequest(token: number): void {
+    const { head, start = 0 } = this.slots.request(token) ?? {};
+    if (head !== undefined && head.length > KEPT_BUFFER_BYTES)
+      this.slots.keepRequest(token, Buffer.from(head.subarray(start, start + KEPT_HEAD_BYTES)), 0);
   }
 
   #onAnswered(command: RespCommand | null, tookMs: number, request: ReturnType<SlotRing['request']>): void {
@@ -301,6 +307,7 @@ export class ReplyQueue {
     this.slots.settle(token, phase, payload);
     this.traces?.onSettled(token, phase, payload);
     if (token === this.slots.head) this.writeReady();
+    if (token <= this.#lastLarge && token >= this.slots.head) this.#shortenRequest(token);
     if (this.#admitted.size > 0) this.releaseHeap(token);
   }
 

@@ -7,10 +7,12 @@ import {
   skipRequest,
   type RespLimits as ScanLimits,
 } from '../../../native-like/resp-scan/index.js';
-import type { RespLimits } from './limits.js';
-import type { QueryBuffer } from './query-buffer.js';
+import { assert, assertDefined } from '../../base/assert.js';
+import { PROTOCOL_LIMITS, type RespLimits } from './limits.js';
+import { QueryBuffer } from './query-buffer.js';
 import { tooLarge, type Refusal } from './replies.js';
 import type { Request } from './request.js';
+import type { SlotRing } from './slots.js';
 
 /** The slots that a connection keeps between requests: enough for 1024 arguments. */
 const KEPT_SLOTS = 2048;
@@ -121,4 +123,15 @@ export class RequestScanner {
     this.#query.shrink();
     if (this.scan.slots.length > KEPT_SLOTS) shrinkSlots(this.scan);
   }
+}
+
+/** Points `request` at the one that a reply slot has kept. */
+export function readKept(slots: SlotRing, slot: number, limits: RequestLimits, request: Request): void {
+  const { head, start } = assertDefined(slots.request(slot), 'a pending slot keeps its request');
+  const query = new QueryBuffer();
+  query.append(head.subarray(start));
+  const scanner = new RequestScanner(query, limits);
+  const status = scanner.next({ ...PROTOCOL_LIMITS, lineBytesMax: query.length, authenticated: true });
+  assert(status === RespStatus.REQUEST || status === RespStatus.INLINE, 'a kept request is whole');
+  scanner.read(request);
 }

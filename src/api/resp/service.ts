@@ -39,6 +39,7 @@ import { obey } from './obey.js';
 import { Pause } from './pause.js';
 import { Rate } from './rate.js';
 import { countEvicted, countExpired, NONE_EXPIRED } from './removed-keys.js';
+import { RewindPause } from './rewind-pause.js';
 import { maySubscribe } from './rights.js';
 import { ScanCursors } from './scan-cursors.js';
 import { SentinelMonitor } from './sentinel-monitor.js';
@@ -142,6 +143,8 @@ export class RespService implements ConnectionHost, ClientPort {
   readonly yieldedSlots: YieldedSlots;
   /** The state of CLIENT PAUSE. */
   readonly pause: Pause;
+  /** The keyspaces that a rewind has closed. */
+  readonly rewinds = new RewindPause(this);
   /** Carries CLIENT LIST, KILL, UNBLOCK and PAUSE to all replicas. Each one runs them in `obey`. */
   readonly orders: ClientOrders;
   /** Tells a write whether clients of other replicas are blocked on its key. */
@@ -237,6 +240,12 @@ export class RespService implements ConnectionHost, ClientPort {
 
   get hasOpenWrites(): boolean {
     return [...this.#connections].some(({ hasOpenWrites }) => hasOpenWrites);
+  }
+
+  pauseForRewind(): boolean {
+    const { recorded } = this.rewinds;
+    for (const keyspace of recorded) this.rewinds.begin(keyspace);
+    return recorded.length === 0 || ![...this.#connections].some((each) => each.hasWritesInFlight(recorded));
   }
 
   startTracking(): Tracking {
@@ -421,5 +430,6 @@ export class RespService implements ConnectionHost, ClientPort {
     this.blockedCalls.close();
     this.peerWaiters.close();
     this.pause.end();
+    this.rewinds.stop();
   }
 }

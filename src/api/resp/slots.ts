@@ -38,7 +38,7 @@ export class SlotRing {
   #payloads: unknown[] = Array.from({ length: INITIAL_SLOTS }, () => null);
   #phases = new Uint8Array(INITIAL_SLOTS);
   #startedMs = new Float64Array(INITIAL_SLOTS);
-  /** The buffers that hold the slots' requests, for SLOWLOG. */
+  /** The buffers that hold the slots' requests. */
   #heads: (Buffer | null)[] = Array.from({ length: INITIAL_SLOTS }, () => null);
   #starts = new Float64Array(INITIAL_SLOTS);
 
@@ -63,7 +63,7 @@ export class SlotRing {
     return token !== null && token >= this.head;
   }
 
-  /** Keeps a slot's request for SLOWLOG. It begins at `start` of `head`, which must not change. */
+  /** Keeps a slot's request, which begins at `start` of `head`, which must not change. */
   keepRequest(token: number, head: Buffer, start: number): void {
     const at = token & this.#mask;
     this.#heads[at] = head;

@@ -45,10 +45,10 @@ export const CLUSTER_ERRORS = {
   rewinding: {
     title: 'The keyspace is being rewound',
     http: 503,
-    resp: 'LOADING',
+    resp: 'REWINDING',
     exit: 5,
     retry: 'after',
-    help: 'The request had no effect. The keyspace opens when kvorum restore --rewind ends; if that command has died, kvorum doctor says how to go on.',
+    help: 'The request had no effect. A Redis command gets this error only after it has waited for some seconds. The keyspace opens when kvorum restore --rewind ends; if that command has died, kvorum doctor says how to go on.',
   },
   read_timeout: {
     title: 'The read could not be confirmed in time',

@@ -38,6 +38,8 @@ export interface Route {
   readonly consistency: Consistency;
   /** Throws if the client has lost a right since the command began. */
   readonly checkRights: () => void;
+  /** Repeats a step while a rewind refuses it. */
+  readonly outlast: <T>(step: () => Promise<T>) => Promise<T>;
 }
 
 /** Submits a write of the copy to the destination. `isLast` marks the one that creates the target. */

@@ -124,9 +124,11 @@ export async function move(route: Route): Promise<number> {
     const taken = await take(route, source, destination);
     if (taken === 'changed') continue;
     if (taken === 'stayed') return 0;
-    const outcome = await deliver(source, destination).catch((error: unknown) => {
-      throw partlyDone('The key has left its database, and the cluster will complete the move', toKvorumError(error));
-    });
+    const outcome = await route
+      .outlast(() => deliver(source, destination))
+      .catch((error: unknown) => {
+        throw partlyDone('The key has left its database, and the cluster will complete the move', toKvorumError(error));
+      });
     if (outcome === 'waiting') throw new KvorumError('outcome_unknown', waitingText(source));
     if (outcome === 'unknown')
       throw new KvorumError('outcome_unknown', 'The move stalled, and the cluster has completed or undone it');

@@ -97,8 +97,11 @@ export interface WritePlan {
   readonly answer: (out: ReplyWriter, result: CommandResult) => void;
 }
 
-/** The part of a plan that is kept until its result. The arguments are not, so the garbage collector need not copy them. */
-export type PendingPlan = Pick<WritePlan, 'answer' | 'oldValueKey'>;
+/** The part of a plan that is kept until its reply. */
+export interface PendingPlan extends Pick<WritePlan, 'answer' | 'oldValueKey'> {
+  /** The command until its result, in case a rewind refuses it. A light call has none, and is parsed again. */
+  submitted?: Command | null;
+}
 
 export interface WriteCommand extends CommandFacts {
   readonly kind: 'write';

@@ -47,7 +47,7 @@ function answerOf(work: Promise<number>): Promise<Answer> {
   return work.then(
     (count) => (out) => out.integer(count),
     (error: unknown) => {
-      if (!(error instanceof KvorumError)) throw error;
+      if (!(error instanceof KvorumError) || error.code === 'rewinding') throw error;
       return (out) => out.error(errorLine(error));
     },
   );
@@ -100,6 +100,7 @@ function across(
       consistency,
       author: client.author,
       checkRights: () => checkRightsKept(client),
+      outlast: (step) => client.rewindWait.outlast(step),
     }),
   );
 }
@@ -194,7 +195,8 @@ async function emptyAll(client: Client, action: string, keyspaces: readonly Keys
   const ordered = keyspaces.toSorted((one, other) => Number(merges(one)) - Number(merges(other)));
   for (const [at, keyspace] of ordered.entries()) {
     checkRightsKept(client);
-    await flush(client, action, keyspace, startMs).catch((error: unknown) => {
+    const emptied = client.rewindWait.outlast(() => flush(client, action, keyspace, startMs), true);
+    await emptied.catch((error: unknown) => {
       const effect = `FLUSHALL has emptied ${at} of ${keyspaces.length} keyspaces`;
       throw at === 0 ? error : partlyDone(effect, toKvorumError(error));
     });

@@ -9,6 +9,19 @@ import type { CommandPartResult, CommandResult, OperationResult } from '../../..
 import type { WriteWaiter } from '../../router.js';
 import type { CommandPart } from './command-parts.js';
 
+/** The error of a write that a rewind has refused in some partitions, and that the others have taken. */
+export class PartlyRewinding extends KvorumError {
+  readonly partitions: readonly number[];
+  /** Submits the refused parts again. The waiter is then answered once more, for the whole write. */
+  readonly resume: () => void;
+
+  constructor({ cause, extra, message }: KvorumError, partitions: readonly number[], resume: () => void) {
+    super('outcome_unknown', message, { cause, ...(extra && { extra }) });
+    this.partitions = partitions;
+    this.resume = resume;
+  }
+}
+
 /**
  * Answers a multi-partition command once all parts are answered; each is submitted with its index in `parts` as the
  * token.
@@ -24,6 +37,7 @@ export class GatheredWrite implements WriteWaiter {
    * Each part's epoch at the time of its answer; a later epoch may have discarded the write before the last part ends.
    */
   readonly #epochs: (Term | undefined)[] = [];
+  readonly #submit: (part: CommandPart, at: number) => void;
   #left: number;
 
   constructor(
@@ -31,7 +45,9 @@ export class GatheredWrite implements WriteWaiter {
     waiter: WriteWaiter,
     token: number,
     epochOf: (partition: number) => Term | undefined,
+    submit: (part: CommandPart, at: number) => void,
   ) {
+    this.#submit = submit;
     this.author = waiter.author;
     this.#parts = parts;
     this.#epochOf = epochOf;
@@ -63,7 +79,17 @@ export class GatheredWrite implements WriteWaiter {
     const [first] = errors;
     if (first === undefined) this.#answer(this.#results as CommandResult[]);
     else if (errors.length === this.#results.length) this.#waiter.onError(this.#token, errorOfAll(first, errors));
-    else this.#waiter.onError(this.#token, this.#partly(first));
+    else if (errors.some(({ code }) => code !== 'rewinding')) this.#waiter.onError(this.#token, this.#partly(first));
+    else this.#waiter.onError(this.#token, this.#resumable(first));
+  }
+
+  #resumable(first: KvorumError): PartlyRewinding {
+    const refused = [...this.#parts.entries()].filter(([at]) => this.#results[at] instanceof KvorumError);
+    const partitions = refused.map(([, { partition }]) => partition);
+    return new PartlyRewinding(this.#partly(first), partitions, () => {
+      this.#left = refused.length;
+      for (const [at, part] of refused) this.#submit(part, at);
+    });
   }
 
   /** A call for all partitions, such as FLUSHDB in a transaction of a merging keyspace, may exceed the budget of only some. */

@@ -6,6 +6,7 @@ import { byPartition } from '../../../cluster/placement.js';
 import { PROGRESS_ARGUMENTS } from '../../../kv/command-fields.js';
 import type { CallWords, Command, KeyString, ValueRef } from '../../../kv/types.js';
 import { runsCalls } from '../../capabilities.js';
+import { closedGroup } from '../../groups/common/reads.js';
 import type {
   Capabilities,
   Consistency,
@@ -123,7 +124,18 @@ export class PartitionedKeyspace implements Keyspace {
       const detail = `The keys are in partitions with different leaders, and only the leader knows when level ${level} is reached`;
       waiter.onError(token, new KvorumError('crosses_partitions', detail));
     } else {
-      const gathered = new GatheredWrite(parts, waiter, token, (partition) => this.partitions.epochOf(partition));
+      const layout = this.#groups.length;
+      const again = ({ command: there, partition }: CommandPart, at: number): void =>
+        this.#groups.length === layout
+          ? this.#submitTo(partition, there, gathered, at, options)
+          : gathered.onError(at, closedGroup());
+      const gathered = new GatheredWrite(
+        parts,
+        waiter,
+        token,
+        (partition) => this.partitions.epochOf(partition),
+        again,
+      );
       for (const [at, { command: there, partition }] of parts.entries()) {
         this.#submitTo(partition, there, gathered, at, options);
       }

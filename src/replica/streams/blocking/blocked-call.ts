@@ -30,7 +30,6 @@ const TRANSIENT: ReadonlySet<ErrorCode> = new Set([
   'unconfirmed',
   'read_timeout',
   'starting',
-  'rewinding',
   'busy',
 ]);
 
@@ -62,6 +61,8 @@ export interface BlockingRequest {
   readonly consistency: Consistency;
   /** True if the client's earlier writes are still in flight. Only an attempt is ordered behind them, so one precedes the first check. */
   readonly followsWrites?: boolean;
+  /** The client's earlier commands that a rewind has refused. The call goes on only when they have run. */
+  readonly earlier?: { readonly size: number };
   /** Called at most once, when the call begins to wait. */
   onBlocked(): void;
   /** Called once, possibly before `begin` returns. */
@@ -89,7 +90,7 @@ interface Place {
  * keys have anything, and attempts, which run the command.
  *
  * Invariants: a call has at most one attempt in flight, and does not end before that attempt does. It times out only
- * after a read or an attempt at its consistency has found nothing in any of its keys.
+ * after a read or an attempt at its consistency has found nothing in any of its keys, or was refused by a rewind.
  */
 export class BlockedCall implements Queued {
   readonly request: BlockingRequest;
@@ -413,10 +414,13 @@ export class BlockedCall implements Queued {
     // Only the partitions of a semisync keyspace forward requests to their leader.
     const isElsewhere =
       code === 'draining' || (code === 'not_leader' && this.request.keyspace.partitions === undefined);
-    if (!isElsewhere && !TRANSIENT.has(code)) return this.#end({ kind: 'error', error });
+    const isRewinding = code === 'rewinding';
+    if (!isElsewhere && !isRewinding && !TRANSIENT.has(code)) return this.#end({ kind: 'error', error });
     if (this.#interruption !== null) return this.#end(this.#interruption);
+    if (isRewinding && this.#isExpired) return this.#end(TIMED_OUT);
     const nowMs = runtime.clock.monotonicMs();
-    this.#failingSinceMs ??= nowMs;
+    // A rewind closes every replica, so the client has nowhere else to go.
+    if (isRewinding || this.#failingSinceMs === null) this.#failingSinceMs = nowMs;
     if (isElsewhere || nowMs - this.#failingSinceMs >= runtime.cutOffMs)
       return this.#end({ kind: 'unavailable', error });
     this.#pause();
@@ -430,7 +434,9 @@ export class BlockedCall implements Queued {
     this.#host.onWakeUp(this, false);
     this.#startTimer();
     this.#host.runtime.afterPause(() => {
-      if (step === this.#step) this.#resume();
+      if (step !== this.#step) return;
+      if ((this.request.earlier?.size ?? 0) > 0 && this.#interruption === null) this.#pause();
+      else this.#resume();
     });
   }
 

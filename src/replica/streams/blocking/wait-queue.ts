@@ -239,10 +239,10 @@ export class WaitQueue {
         if (reply === undefined) this.#retryLater();
         this.serveSoon();
       },
-      onError: () => {
+      onError: (_token, { code }) => {
         if (this.#heldRead !== waiter) return;
         this.#heldRead = null;
-        this.noteContact(false);
+        this.noteContact(code === 'rewinding');
         this.#retryLater();
       },
     };

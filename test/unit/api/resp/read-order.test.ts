@@ -27,6 +27,7 @@ function pipeline(...commands: readonly object[]) {
     replies,
     keyspace: { reader: local as object | null, can: { order: true } },
     principal: { user: null },
+    held: { size: 0 },
     sessionIn: () => null,
     serve: (token: number, { revision }: KvReader) => settle(token, `sees ${revision}`),
     fail: (token: number, { code }: KvorumError) => settle(token, code),

@@ -16,6 +16,7 @@ function codeOf(...codes: readonly (ErrorCode | Reply)[]): ErrorCode | null {
     { onPut: () => undefined, onResult: () => undefined, onError },
     0,
     () => undefined,
+    () => undefined,
   );
   for (const [at, each] of codes.entries()) {
     if (typeof each === 'string') write.onError(at, new KvorumError(each));

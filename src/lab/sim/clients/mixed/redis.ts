@@ -17,7 +17,7 @@ const MOVE_CHANCE = 0.05;
 /** The reply to a command whose connection ended first. */
 export const LOST: Reply = { error: 'UNKNOWN The connection is closed' };
 /** The errors that promise that nothing happened (docs/redis.md#errors). */
-const REFUSAL = /^(BUSY|CLUSTERDOWN|TRYAGAIN|OOM|MISCONF|LOADING|NOREPLICAS|READONLY|NOTLEADER|EXECABORT) /;
+const REFUSAL = /^(BUSY|CLUSTERDOWN|TRYAGAIN|OOM|MISCONF|LOADING|REWINDING|NOREPLICAS|READONLY|NOTLEADER|EXECABORT) /;
 /** The error of a connection that has read a lost write. Unlike an HTTP response, it does not name the write. */
 const HISTORY_LOST: string = new KvorumError('causal_history_lost').message;
 

@@ -65,7 +65,7 @@ export class Shop {
     const writes = Array.from({ length: prng.between(0, 3) }, () => this.#drawWrite(pick(prng, LANES)));
     const sentMs = cluster.nowMs;
     const replies = await redis.send([...writes.flat(), ['mget', ...keys]]);
-    const isRefused = (reply: Reply): boolean => isError(reply) && /^LOADING .*rewound/.test(reply.error);
+    const isRefused = (reply: Reply): boolean => isError(reply) && reply.error.startsWith('REWINDING ');
     cluster.statistics.revert.requestsRefused += replies.filter(isRefused).length;
     if (isError(replies.at(-1))) return;
     const values = partsOf(replies.at(-1)).map((value) => (value === null ? null : textOf(value)));

@@ -21,6 +21,12 @@ export function createRevertStatistics() {
     lanesCompared: 0,
     /** The requests of clients that a closed keyspace has refused. */
     requestsRefused: 0,
+    /** The pipelines that were checked, those among them that have met a rewind, and those that it has refused without a wait. */
+    pipelines: 0,
+    pipelinesPaused: 0,
+    pipelinesCut: 0,
+    /** The repetitions with a client id of a write that a rewind had taken back. */
+    abandonedRepeats: 0,
   };
 }
 

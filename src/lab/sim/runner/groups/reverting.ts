@@ -6,10 +6,13 @@ import { Copies } from '../../checks/revert/copies.js';
 import { Lanes } from '../../checks/revert/lanes.js';
 import { REVERTED_SHAPE, type RewindModel } from '../../checks/revert/values.js';
 import type { Bucket } from '../../clients/archive/target.js';
+import type { ClientParts } from '../../clients/mixed/client.js';
 import type { Cluster } from '../../clients/mixed/cluster.js';
 import { Connection } from '../../clients/mixed/connection.js';
 import type { Request } from '../../clients/revert/command.js';
+import { Jobs } from '../../clients/revert/jobs.js';
 import { Operator } from '../../clients/revert/operator.js';
+import { Pipeliner, RewindLog } from '../../clients/revert/pipeliner.js';
 import { Shop } from '../../clients/revert/shop.js';
 import { flushedCopiesOf, REVERTED_KEYSPACE } from '../../plan/mixed-clients.js';
 import { chance, pick } from '../../plan/random.js';
@@ -30,7 +33,8 @@ export class Reverting {
   readonly #cluster: Cluster;
   readonly #prng: Prng;
   readonly #model: RewindModel;
-  readonly #shops: readonly Shop[];
+  readonly #rewinds = new RewindLog();
+  readonly #shops: readonly Pick<Shop, 'press' | 'run' | 'stop'>[];
   readonly #operator: Operator;
   #hasEnded = false;
   #hasSplit = false;
@@ -41,9 +45,16 @@ export class Reverting {
     const model = (this.#model = cluster.isOrdered ? lanes : new Copies(histories, cluster));
     this.#parts = parts;
     this.#cluster = cluster;
-    this.#shops = ['shop1', 'shop2'].map(
-      (name) => new Shop({ cluster, connection: new Connection(name, cluster, prng), prng: prng.fork(name), model }),
-    );
+    const partsOf = (name: string): ClientParts => ({
+      cluster,
+      connection: new Connection(name, cluster, prng),
+      prng: prng.fork(name),
+    });
+    this.#shops = [
+      ...['shop1', 'shop2'].map((name) => new Shop({ ...partsOf(name), model })),
+      ...['pipeliner1', 'pipeliner2'].map((name) => new Pipeliner(partsOf(name), this.#rewinds)),
+      ...(cluster.isOrdered ? [new Jobs(partsOf('jobs'), lanes)] : []),
+    ];
     const beforeRewinding = (request: Request): Promise<void> => {
       for (const shop of this.#shops) shop.press();
       if (request === 'close' && chance(prng, SPLIT.chance))
@@ -55,7 +66,7 @@ export class Reverting {
   }
 
   get observers(): readonly Observer[] {
-    return [this.#model];
+    return [this.#model, this.#rewinds];
   }
 
   start(): void {
