@@ -8,6 +8,7 @@ import { budgetRefusal } from '../commands/budget.js';
 import { loadCall } from '../commands/chunks.js';
 import { isUnmet } from '../commands/private-calls.js';
 import { isError } from '../commands/replies.js';
+import { withStringsJoined } from '../commands/restored-strings.js';
 import { CHUNKS_LOST, REVISION_CHECK, REWIND_HOLD } from '../commands/revert-calls.js';
 import { isWhole } from '../kv/collections/chunk.js';
 import { REWIND_LEVEL } from '../kv/feature-level.js';
@@ -116,7 +117,8 @@ export class RevertWrites {
     const limits = { keyBytes: LIMITS.keyBytesCeiling, valueBytes: LIMITS.valueBytesCeiling };
     const command = { operations: [], calls: { list: [...checks, ...writes], ...limits, level: REWIND_LEVEL } };
     try {
-      const { replies = [] } = await submitted(this.#keyspace, command, { ignoresBound: true }, this.#author);
+      const joined = { ...command, calls: withStringsJoined(command.calls, this.#router.featureLevel?.current) };
+      const { replies = [] } = await submitted(this.#keyspace, joined, { ignoresBound: true }, this.#author);
       const failure = replies.find(isError);
       if (failure === undefined) return 'done';
       if (isUnmet(failure)) return 'changed';

@@ -12,8 +12,9 @@ import { runLoad } from './chunks.js';
 import { defineCommands, type Definition, type Run } from './definition.js';
 import { UNMET } from './private-calls.js';
 import { OK } from './replies.js';
+import { RESTORE_STRINGS, restoreStrings } from './restored-strings.js';
 import type { Transaction } from './types.js';
-import { expiryTimeOf, genericEvent, remove } from './values.js';
+import { remove } from './values.js';
 
 /** A request that begins with one of these calls is all or nothing, like one that begins with PRIVATE_CHECK. */
 export const REWIND_HOLD = 'rewind.hold';
@@ -74,17 +75,6 @@ const hold: Run = (tx, [, given]) => {
 const check: Run = (tx, [key, revision]) =>
   (tx.get(stringOf(key))?.modRevision ?? 0) === Number(stringOf(revision)) ? OK : UNMET;
 
-/** Unlike SET, it takes an expiry that has passed, and counts as a restore in keyspace events. */
-const put: Run = (tx, [name, value, expiry]) => {
-  const [key, expiresAtMs] = [stringOf(name), Number(stringOf(expiry))];
-  if (expiresAtMs > 0 && expiresAtMs <= expiryTimeOf(tx)) remove(tx, key);
-  else {
-    tx.put(key, value as Uint8Array, expiresAtMs === 0 ? null : expiresAtMs);
-    tx.notify(genericEvent('restore'), key);
-  }
-  return OK;
-};
-
 /** Unlike `chunk.load`, it fails without the earlier chunks, and deletes the key if the collection has expired. */
 const load: Run = (tx, args) => {
   const outcome = runLoad(tx, args);
@@ -107,6 +97,6 @@ export const REVERT_COMMANDS = defineCommands('generic', [
   internal(REVISION_CHECK, 3, 'Require a key to have a revision, or for 0 to be absent', check, {
     flags: ['readonly'],
   }),
-  internal('revert.put', 4, 'Write a string with its expiry, or 0', put, { flags: ['write', 'denyoom'] }),
+  internal(RESTORE_STRINGS, -4, 'Write strings', restoreStrings, { flags: ['write', 'denyoom'], keys: [1, -1, 3] }),
   internal('revert.load', 10, 'Add a chunk to a collection', load, { keys: [1, 2, 1], creates: true, work: 'value' }),
 ]);

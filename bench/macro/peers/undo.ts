@@ -15,7 +15,9 @@ import { startDistantBucket } from './distant-bucket.js';
 import { withSystem } from './selection.js';
 import { kvorum } from './systems.js';
 
-checkUsage('[--keys 1000000] [--changed 1000] [--value-bytes 100] [--listed 300000] [--replicas 3|1] [--flush] [--rate 5000] [--link-ms 300]');
+checkUsage(
+  '[--keys 1000000] [--changed 1000] [--value-bytes 100] [--listed 300000] [--replicas 3|1] [--flush] [--rate 5000] [--link-ms 300]',
+);
 
 const KEYS = numberArgument('keys', 1_000_000);
 const CHANGED = numberArgument('changed', 1000);
@@ -78,23 +80,38 @@ async function writeUntil(port: number, work: Promise<unknown>): Promise<number>
   return (1000 * done) / (performance.now() - startMs);
 }
 
-async function rewindAlone(target: string, port: number, node: readonly string[], mistake: () => Promise<unknown>): Promise<void> {
+async function rewindAlone(
+  target: string,
+  port: number,
+  node: readonly string[],
+  mistake: () => Promise<unknown>,
+): Promise<void> {
   const bucket = LINK_MS === 0 ? null : await startDistantBucket(target, LINK_MS);
   Object.assign(process.env, bucket?.env);
   const before = await moment();
   await mistake();
   const rewinding = timed('restore', bucket?.address ?? target, '--at', before, '--rewind', ...node);
-  const [rewind, waitMs, rate] = await Promise.all([rewinding, longestWaitMs(port, rewinding), writeUntil(port, rewinding)]);
+  const [rewind, waitMs, rate] = await Promise.all([
+    rewinding,
+    longestWaitMs(port, rewinding),
+    writeUntil(port, rewinding),
+  ]);
   bucket?.close();
   const row = {
     rewind: `${rewind.seconds.toFixed(1)} s`,
     closed: /closed for (.*? s)/.exec(rewind.last)?.[1] ?? '',
     'longest wait': `${(waitMs / 1000).toFixed(2)} s`,
-    'keys restored': /(\d+) keys restored/.exec(rewind.last)?.[1] ?? '',
     'writes/s': Math.round(rate),
-    'requests to the bucket': bucket?.requests() ?? '-',
   };
-  print([row], { keys: KEYS, valueBytes: VALUE_BYTES, flush: hasFlag('flush'), rate: RATE, linkMs: LINK_MS });
+  const counts = { restored: Number(/(\d+) keys restored/.exec(rewind.last)?.[1]), requests: bucket?.requests() };
+  print([row], {
+    keys: KEYS,
+    valueBytes: VALUE_BYTES,
+    flush: hasFlag('flush'),
+    rate: RATE,
+    linkMs: LINK_MS,
+    ...counts,
+  });
 }
 
 async function flush(port: number): Promise<void> {

@@ -8,7 +8,7 @@ import type { CopiedKey } from '../../replica/group-admin.js';
 import type { ReplayedPartition, ReplayedWrite } from '../archive/replayed-partition.js';
 import { ItemWriter, readItems, type BackupItem } from '../backup/format/items.js';
 import type { ScratchMap } from './scratch-map.js';
-import { isLock, isSame, liveAt, pagesOf, readIn } from './values.js';
+import { bytesOf, isLock, isSame, itemsOf, liveAt, pagesOf, readIn } from './values.js';
 
 export interface DifferenceOptions {
   readonly keyspace: string;
@@ -27,13 +27,20 @@ export interface DifferenceOptions {
 /** A key that a rewind has to write. */
 export interface Differing {
   readonly key: KeyString;
-  /** Null if the key is to be deleted. */
+  /** Null if the key is to be deleted. A collection of one chunk may come as that item. */
   readonly wanted: CopiedKey | null;
   /** The last chunk of a collection whose other chunks are staged. */
-  readonly staged: BackupItem | undefined;
+  readonly staged?: BackupItem | undefined;
 }
 
-const UNSTAGED = new Uint8Array(0);
+/**
+ * The note of a key is empty, or has an item. That is the last chunk of a staged collection, or else the whole past value of a key that
+ * is known to differ, which spares the pause two lookups. Its revision is then the number of the comparison that has found it.
+ */
+const UNKNOWN = new Uint8Array(0);
+/** A longer value takes more time to send than to look up. */
+const NOTED_BYTES_MAX = 4096;
+const STAGED = 0;
 
 /** Compares both states once, and from then on only notes the keys that the present state changes. */
 export class Difference {
@@ -43,6 +50,8 @@ export class Difference {
   readonly #options: DifferenceOptions;
   /** The partitions whose keys were compared, and whose changes are noted since. */
   readonly #compared = new WeakSet<ReplayedPartition>();
+  readonly #writer = new ItemWriter();
+  #comparisons = 0;
 
   constructor(options: DifferenceOptions) {
     this.keyspace = options.keyspace;
@@ -54,19 +63,34 @@ export class Difference {
     return moved.has(key) ? (moved.get(key) ?? null) : readIn(past, key);
   }
 
+  #set(key: KeyString, item: BackupItem | null): void {
+    if (item !== null) this.#writer.add(item);
+    this.#options.map.set(`${this.keyspace}\0${key}`, item === null ? UNKNOWN : this.#writer.take());
+  }
+
+  /** Notes a key that may differ. */
   #note(key: KeyString): void {
-    const name = `${this.keyspace}\0${key}`;
-    if (this.#options.map.get(name) !== undefined) return;
-    this.#options.map.set(name, UNSTAGED);
+    const note = this.#options.map.get(`${this.keyspace}\0${key}`);
+    const [item] = note === undefined ? [] : readItems(note);
+    if (note !== undefined && (item?.revision ?? STAGED) === STAGED) return;
+    this.#set(key, null);
     const wanted = this.past(key);
     const [first] = wanted === null || 'values' in wanted ? [] : wanted.chunks();
     if (first?.isLast === false) this.large.push(key);
   }
 
+  /** Notes a key that differs from `stored`. */
+  #noteDiffering(wanted: CopiedKey, stored: CopiedKey | null): void {
+    const [item] = itemsOf(wanted, this.#comparisons);
+    const expires = ('values' in wanted ? wanted.values : [wanted]).some(({ expiresAtMs }) => expiresAtMs !== null);
+    const isPlain = !expires && !isLock(wanted) && !isLock(stored);
+    if (isPlain && item !== undefined && item.chunk?.isLast !== false && bytesOf(item) <= NOTED_BYTES_MAX)
+      this.#set(wanted.key, item);
+    else this.#note(wanted.key);
+  }
+
   onStaged(last: BackupItem): void {
-    const writer = new ItemWriter();
-    writer.add(last);
-    this.#options.map.set(`${this.keyspace}\0${last.key}`, writer.take());
+    this.#set(last.key, { ...last, revision: STAGED });
   }
 
   /** Applies a batch to a present partition. */
@@ -84,20 +108,21 @@ export class Difference {
     const { map, moved, onCompared, past, prefix } = this.#options;
     const present = this.#options.present();
     if (present.length > 0 && present.every((partition) => this.#compared.has(partition))) return;
-    const walk = async (
-      partitions: readonly ReplayedPartition[],
-      differs: (value: CopiedKey) => boolean,
-    ): Promise<void> => {
+    this.#comparisons++;
+    const walk = async (partitions: readonly ReplayedPartition[], look: (value: CopiedKey) => void): Promise<void> => {
       for (const partition of partitions) {
         for await (const page of pagesOf(partition, prefix)) {
-          for (const value of page) if (differs(value)) this.#note(value.key);
+          page.forEach(look);
           onCompared(page.length);
           if (map.isFull) await map.flush();
         }
       }
     };
-    await walk(past, (value) => !isSame(value, readIn(present, value.key), false));
-    await walk(present, ({ key }) => readIn(past, key) === null);
+    await walk(past, (value) => {
+      const stored = readIn(present, value.key);
+      if (!isSame(value, stored, false)) this.#noteDiffering(value, stored);
+    });
+    await walk(present, ({ key }) => readIn(past, key) === null && this.#note(key));
     for (const key of moved.keys()) if (key.startsWith(prefix)) this.#note(key);
     for (const partition of present) this.#compared.add(partition);
   }
@@ -106,7 +131,13 @@ export class Difference {
   *keys(nowMs: number): Generator<Differing, void, undefined> {
     const present = this.#options.present();
     for (const [key, bytes] of this.#options.map.under(`${this.keyspace}\0`)) {
-      const [stored, wanted, [staged]] = [readIn(present, key), liveAt(this.past(key), nowMs), readItems(bytes)];
+      const [item] = readItems(bytes);
+      if (item?.revision === this.#comparisons) {
+        yield { key, wanted: item };
+        continue;
+      }
+      const [stored, wanted] = [readIn(present, key), liveAt(this.past(key), nowMs)];
+      const staged = item?.revision === STAGED ? item : undefined;
       if (isLock(stored)) continue;
       // Comparing a staged collection would take as long as staging it has.
       if (staged !== undefined || !isSame(wanted, liveAt(stored, nowMs), false)) yield { key, wanted, staged };

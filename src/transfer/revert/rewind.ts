@@ -319,7 +319,7 @@ class RewindRun {
     };
     const send = async (key: KeyString, wanted: CopiedKey | null): Promise<void> => {
       if (wanted === null) return await sender.add(unitOf({ deleted: [{ key, revision: 0 }] }), check);
-      const last = await sender.stage(itemsOf(wanted, 0));
+      const last = 'values' in wanted ? wanted : await sender.stage(itemsOf(wanted, 0));
       if (last === null) check('lost');
       else await sender.add(unitOf({ items: [last] }), check);
     };

@@ -6,6 +6,8 @@ import { bytesOf } from './values.js';
 
 /** A request is about one log entry, which a leader runs in a few milliseconds. */
 const REQUEST = { bytes: 256 * 1024, units: 500 } as const;
+/** The units of a rewind share one command, while each of an undo has its own. */
+const REWIND_UNITS_MAX = 2000;
 const REQUESTS_AT_ONCE = 4;
 
 export function unitOf(parts: Partial<Unit>): Unit {
@@ -46,7 +48,8 @@ export class UnitSender {
   /** Resolves when further units may be added. Rejects with the error of an earlier request. */
   async add(unit: Unit, onOutcome: (outcome: Outcome) => void): Promise<void> {
     const bytes = bytesOfUnit(unit);
-    if (this.#bytes + bytes > REQUEST.bytes || this.#queued.length >= REQUEST.units) this.#send();
+    const unitsMax = this.#mode.rewindId === 0 ? REQUEST.units : REWIND_UNITS_MAX;
+    if (this.#bytes + bytes > REQUEST.bytes || this.#queued.length >= unitsMax) this.#send();
     this.#queued.push([unit, onOutcome]);
     this.#bytes += bytes;
     if (this.#sending.length >= REQUESTS_AT_ONCE) await this.#sending.shift();

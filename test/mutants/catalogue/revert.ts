@@ -49,6 +49,13 @@ export const REVERT_MUTANTS: readonly Mutant[] = [
     edits: [edit('transfer/revert/difference', 'readIn(past, key) === null', 'false')],
   },
   {
+    name: 'rewind-trusts-outdated-comparison',
+    title: 'a rewind writes a key that differed before a later flush, without looking at it again',
+    rule: 'none',
+    test: 'test/unit/transfer/revert/rewind.test.ts',
+    edits: [edit('transfer/revert/difference', 'item?.revision === this.#comparisons', 'item?.revision > 0')],
+  },
+  {
     name: 'rewind-before-closing-entry',
     title: 'a rewind writes before the archive has the entries that close its partitions',
     rule: 'none',

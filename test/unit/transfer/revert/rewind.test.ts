@@ -22,6 +22,7 @@ class DistantCommand {
   roundTripMs = 0;
   elementsMax = Infinity;
   hurries = 0;
+  beforeClosing = (): Promise<unknown> => Promise.resolve();
   readonly steps: string[] = [];
   /** The objects that have come through the link. */
   readonly fetched: string[] = [];
@@ -38,7 +39,10 @@ class DistantCommand {
     return {
       catalog: () => localSource(router).catalog(),
       hurry: () => (this.hurries++, hurryArchivers(router)),
-      rewind: (step) => (this.steps.push(step.step), stepRewind(router, step)),
+      rewind: async (step) => {
+        if (this.steps.push(step.step) === 1) await this.beforeClosing();
+        return await stepRewind(router, step);
+      },
       write: async (name, units, mode) =>
         units.reduce((sum, unit) => sum + elementsIn(unit), 0) > this.elementsMax
           ? units.map(() => 'too_large')
@@ -118,6 +122,20 @@ if (IS_LONG)
     await t.rejects(command.rewind(atMs), { code: /^archive_behind$/, message: /has closed nothing/ });
     t.strictSame(command.steps, []);
   });
+
+t.test('a key that is compared before the pause is judged again if it changes meanwhile', async (t) => {
+  for (const meanwhile of ['SET same 1', 'FLUSHDB,SET same 1']) {
+    const archived = await Archived.start(t, { engine: 'raft' });
+    await archived.ask('n1', 'app', 'MSET same 1 a 2 b 3', 'HSET hash f v', 'SET timed 4 EX 3600');
+    const atMs = await archived.between();
+    await archived.ask('n1', 'app', 'FLUSHDB');
+    const command = new DistantCommand(archived);
+    command.beforeClosing = () => archived.ask('n1', 'app', ...meanwhile.split(','));
+    t.hasStrict((await command.rewind(atMs)).keyspaces[0], { restored: 4, deleted: 0 }, meanwhile);
+    const reads = ['MGET same a b timed', 'HGET hash f', 'PERSIST timed', 'PERSIST a'];
+    t.strictSame(await archived.ask('n1', 'app', ...reads), ['*4 1 2 3 4', 'v', ':1', ':0']);
+  }
+});
 
 for (const way of ['rewind', 'undo'] as const) {
   t.test(`${way}: requests and chunks are divided until the leader takes them`, async (t) => {
