@@ -28,6 +28,7 @@ import {
 import { ALL_CALLS, COMMANDS_LEVEL, findCall, keyArguments, refusalOfUnknown, runCall, sizeError } from './table.js';
 import { StagedTransaction, type KeysBelow, type StagingOptions, type Transaction } from './transaction.js';
 import type { CallSpec, Reply } from './types.js';
+import { ADD, PATCH } from './undo-calls.js';
 import { withoutUses } from '../kv/eviction/no-touch.js';
 import { FootprintRecorder } from './footprint.js';
 import type { RisingClock } from '../base/rising-clock.js';
@@ -44,7 +45,7 @@ const LOGGED_CALL_BYTES = 8;
 const LARGE_REPLY_BYTES = 1024 * 1024;
 
 /** A request that begins with one of these calls is undone by its first error. */
-const ALL_OR_NOTHING: ReadonlySet<string | undefined> = new Set([PRIVATE_CHECK, REVISION_CHECK, REWIND_HOLD]);
+const ALL_OR_NOTHING: ReadonlySet<string | undefined> = new Set([PRIVATE_CHECK, REVISION_CHECK, REWIND_HOLD, PATCH, ADD]);
 
 export interface StagedCalls {
   /** The transaction with the staged changes, which the caller commits. */

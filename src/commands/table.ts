@@ -27,6 +27,7 @@ import { SORT_COMMANDS } from './sort.js';
 import { SORTED_SET_COMMANDS } from './sorted-sets.js';
 import { STREAM_COMMANDS } from './streams.js';
 import { STRING_COMMANDS } from './strings.js';
+import { UNDO_COMMANDS } from './undo-calls.js';
 import type { Transaction, Reply } from './types.js';
 import { LIMITS } from '../base/limits.js';
 import { EVICT_COMMANDS } from './evict.js';
@@ -60,7 +61,7 @@ export const CALLS: ReadonlyMap<string, CallSpec> = new Map(SPECS.map((spec) => 
 assert(CALLS.size === SPECS.length, 'command names are unique');
 
 const INTERNAL_CALLS: ReadonlyMap<string, CallSpec> = new Map(
-  [...CHUNK_COMMANDS, ...RECLAIM_COMMANDS, ...EVICT_COMMANDS, ...PRIVATE_COMMANDS, ...REVERT_COMMANDS].map((spec) => [
+  [...CHUNK_COMMANDS, ...RECLAIM_COMMANDS, ...EVICT_COMMANDS, ...PRIVATE_COMMANDS, ...REVERT_COMMANDS, ...UNDO_COMMANDS].map((spec) => [
     spec.name,
     spec,
   ]),

@@ -86,6 +86,9 @@ export const RECORD_LOADS_LEVEL = 9;
 /** The feature level from which only a put that asks for the lock mark gets it, whatever the name of its key (locks.ts). */
 export const ASKED_LOCKS_LEVEL = 10;
 
+/** The feature level from which an undo can change single elements and counters (commands/undo-calls.ts). */
+export const ELEMENT_UNDO_LEVEL = 10;
+
 /** The highest feature level that changed a format. Commands may add levels (state-machine/supported-level.ts). */
 export const FORMAT_LEVEL = 10;
 

@@ -19,6 +19,8 @@ export const PRIVATE = {
   load: 'load:',
   /** The state of a MOVE. */
   move: 'move:',
+  /** The mark of an undo's addition to a counter, which keeps a repetition from adding again. */
+  once: 'once:',
   /** A value that an import carries to another partition. */
   transit: 'transit:',
   /** The original or the copy of a MOVE. */
@@ -32,8 +34,8 @@ export interface PrivateRange {
 
 /** The records that a flush of all keys deletes. Only these may hold a collection. */
 export const FLUSHED: PrivateRange = { start: NEXT_ID_KEY + PRIVATE.load, end: prefixOf(FIRST_ID) };
-/** The records of loads and moves, which replicas settle once they are abandoned. */
-export const SWEPT: PrivateRange = { start: FLUSHED.start, end: rangeOfKind(PRIVATE.move).end };
+/** The records of loads and moves, which replicas settle once they are abandoned, and the marks, which expire. */
+export const SWEPT: PrivateRange = { start: FLUSHED.start, end: rangeOfKind(PRIVATE.once).end };
 
 /** Exists while the group is in import mode, and counts the revisions that the importer has taken. */
 export const IMPORT_MODE = `${PRIVATE.group}importing`;

@@ -749,7 +749,7 @@ export class KvState implements KvReader {
   }
 
   #notePrivate(changed: readonly string[]): void {
-    this.#mayBeUnsettled ||= changed.some((name) => name.startsWith(PRIVATE.load) || name.startsWith(PRIVATE.move));
+    this.#mayBeUnsettled ||= changed.some((name) => name >= PRIVATE.load && name < PRIVATE.transit);
     if (changed.includes(REWIND)) this.#readRewind();
     if (!changed.includes(IMPORT_MODE)) return;
     this.#isImporting = privateItem(this.elements, IMPORT_MODE) !== null;

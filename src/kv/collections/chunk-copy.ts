@@ -90,7 +90,7 @@ function elementsFrom(collection: Collection, cursor: ChunkCursor, isTimeFixed: 
   }
 }
 
-function fieldElement({ expiresAtMs, member, value }: HashEntry): Element {
+export function fieldElement({ expiresAtMs, member, value }: HashEntry): Element {
   return { kind: 'field', field: member, value, ...(expiresAtMs !== undefined && { expiresAtMs }) };
 }
 
@@ -149,6 +149,11 @@ function* groupElements(source: ConsumerGroup, [section, index = 0, ms = 0, seq 
     const consumer = source.consumerName(entry.consumer);
     yield [{ ...entry, kind: 'pending', group, consumer }, [SECTION.pending, index, entry.id.ms, entry.id.seq]];
   }
+}
+
+/** A consumer group with its consumers and pending entries. */
+export function* elementsOfGroup(group: ConsumerGroup): Generator<Element, void> {
+  for (const [element] of groupElements(group, [SECTION.group])) yield element;
 }
 
 function ofKind<Kind extends Element['kind']>(

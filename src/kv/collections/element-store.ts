@@ -40,6 +40,8 @@ export class ElementStore implements ElementReader {
   hasDeletes = false;
   /** See KvState.usage. */
   usage: Usage | null = null;
+  /** Reports each written record to an undo's replay, apart from loads and the tree nodes that are edited in place. */
+  onSet: ((key: string) => void) | null = null;
   readonly #layers: Layers<Uint8Array, ElementMemtable>;
   readonly #scans: ScanCache | undefined;
   /**
@@ -212,6 +214,7 @@ export class ElementStore implements ElementReader {
   set(key: string, value: Uint8Array | null): void {
     this.#scans?.invalidate(key);
     this.usage?.setRecord(key, value);
+    this.onSet?.(key);
     this.#store(this.#layers.probe.setText(key), value, value?.length ?? 0);
   }
 

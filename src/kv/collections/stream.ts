@@ -16,6 +16,7 @@ import { REDIS_7_4_LEVEL } from '../feature-level.js';
 import type { Collection, SubKey } from './collection.js';
 import { CountedTree } from './counted-tree.js';
 import type { NestedSink } from './element-sink.js';
+import { sortMetered } from './meter.js';
 import type { RecordLoader } from './record-load.js';
 import { ConsumerGroups, numberedKey, type GroupPosition } from './stream-groups.js';
 import {
@@ -191,6 +192,45 @@ export class Stream {
     collection.length += entries.length;
     this.lastId = lastId;
     this.entriesAdded = plus(this.entriesAdded, entries.length);
+  }
+
+  /** Adds entries whose ids the stream lacks, in any order and at any place. It rewrites the segments into which they fall. */
+  insert(entries: readonly StreamEntry[]): void {
+    const { collection } = this;
+    const byId = (one: StreamEntry, other: StreamEntry): number => compareIds(one.id, other.id);
+    const left = sortMetered([...entries], collection, byId);
+    const top = left.at(-1)?.id ?? MIN_ID;
+    // From the last segment to the first, so that a new segment moves none that is still to come.
+    while (left.length > 0) {
+      const position = Math.max(0, this.#positionOf((left.at(-1) as StreamEntry).id));
+      const old = this.length === 0 ? null : this.#segmentAt(position);
+      const isEarlier = ({ id }: StreamEntry): boolean => old !== null && compareIds(id, old.firstAddedId) < 0;
+      const added = left.splice(position === 0 ? 0 : left.findLastIndex(isEarlier) + 1);
+      const kept = Array.from({ length: old?.length ?? 0 }, (_, at) => this.#decode(old as Segment, at));
+      if (old !== null) this.#dropSegments(position, 1, kept.length);
+      this.#insertSegments(position, sortMetered([...kept, ...added], collection, byId));
+    }
+    if (compareIds(top, this.lastId) > 0) this.lastId = top;
+    if (this.entriesAdded < this.length) this.entriesAdded = this.length;
+  }
+
+  #insertSegments(position: number, entries: readonly StreamEntry[]): void {
+    const [{ collection }, index, segments] = [this, this.#index, [] as Segment[]];
+    for (const entry of entries) {
+      collection.chargeLocal(SURCHARGE.append + SURCHARGE.string * entry.fields.length);
+      const last = segments.at(-1);
+      if (last?.hasRoomFor(entry) === true) segments[segments.length - 1] = last.with(entry);
+      else segments.push(Segment.of(entry));
+    }
+    const elements = segments.map((segment) => {
+      const number = this.#newNumber();
+      this.#write(number, segment);
+      if (position === index.length) collection.setField(FIELD.lastSegment, number);
+      return indexElement(segment, number);
+    });
+    index.insert(position, elements);
+    collection.length += entries.length;
+    this.#firstId = null;
   }
 
   get(id: StreamId): StreamEntry | null {
@@ -452,6 +492,13 @@ export class Stream {
     this.collection.setField(field, highHalf(value));
     this.collection.setField(field + 1, lowHalf(value));
   }
+}
+
+/** The ids of the entries in a record of a stream, which has some only if it is a segment. */
+export function idsInRecord(collection: Collection, subKey: SubKey): readonly StreamId[] {
+  const bytes = subKey.startsWith(SEGMENT) ? collection.get(subKey) : null;
+  const segment = bytes && new Segment(bytes);
+  return segment === null ? [] : Array.from({ length: segment.length }, (_, at) => segment.idAt(at));
 }
 
 function segmentKey(number: number): SubKey {

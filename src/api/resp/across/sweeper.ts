@@ -65,13 +65,13 @@ export class Sweeper {
   }
 
   async #settle(keyspace: Keyspace, record: string, value: string): Promise<string | null> {
-    if (!record.startsWith(PRIVATE.load))
+    if (!record.startsWith(PRIVATE.load) && !record.startsWith(PRIVATE.once))
       return await settle(this.#router, keyspace, record, value, isMoveKeyOf05(record) ? KeySide : PrivateSide);
     await submitted(keyspace, commandOf([['private.reclaim', record]]));
     return null;
   }
 
-  /** The records of a group's moves, and those of its loads that have expired. */
+  /** The records of a group's moves, and those of its loads and marks that have expired. */
   #recordsIn(group: Keyspace): Promise<readonly (readonly [name: string, value: string])[]> {
     return readOf(group, localConsistency(group), { range: KEYS_OF_05 }, (reader) => {
       const keys = this.#cleanAt.get(group) === reader.revision ? [] : reader.scan(KEYS_OF_05).items;

@@ -4,6 +4,7 @@ import { BudgetExceeded, heapReason, limitsOf, type BudgetLimits } from '../../.
 import { withCurrentCode } from '../../../commands/function-calls.js';
 import { NO_LIBRARIES, type Libraries } from '../../../commands/libraries.js';
 import { isLight } from '../../../commands/light.js';
+import { isNeededByUndo } from '../../../commands/named-writes.js';
 import { sizeOfReply } from '../../../commands/reply-limit.js';
 import type { Reply } from '../../../commands/types.js';
 import { AuthorRuns } from '../../../kv/batch-authors.js';
@@ -161,7 +162,9 @@ export class Slice {
     const refusal = this.#admit?.({ tx, hasScripts }, replies) ?? null;
     if (refusal !== null) return this.#fail(calls, refusal);
     try {
-      if (!this.#effects.defer(tx, calls)) this.#write(effectsCommand(tx.done, calls));
+      // Commands have authors only while the cluster has an archive.
+      const keepsCalls = this.#author !== undefined && tx.done.some(isNeededByUndo);
+      if (keepsCalls || !this.#effects.defer(tx, calls)) this.#write(effectsCommand(tx.done, calls));
     } catch (error) {
       if (!(error instanceof KvorumError)) throw error;
       return this.#refuse(calls, calls.list.length, lineOf(error));

@@ -1,0 +1,190 @@
+/** The internal calls with which `kvorum undo` changes single elements and counters (transfer/revert/DESIGN.md). */
+import { Buffer } from 'node:buffer';
+import { latin1ToBytes } from '../../native-like/bytes/index.js';
+import {
+  bytesOfName,
+  decodeValue,
+  encodeValue,
+  EXPIRY_NAME,
+  NAME,
+  numberIn,
+  numberOfElement,
+  readElement,
+  writeElements,
+  type ElementName,
+  type NamedType,
+} from '../kv/collections/named-elements.js';
+import { decimalText, parseDecimal, type Decimal } from '../kv/decimal.js';
+import { ELEMENT_UNDO_LEVEL } from '../kv/feature-level.js';
+import { isInt64 } from '../kv/integer.js';
+import { PRIVATE, privateKey } from '../kv/private-records.js';
+import type { CallRequest, KeyString } from '../kv/types.js';
+import { stringOf, valueOf } from './arguments.js';
+import { defineCommands, type Arguments, type Run } from './definition.js';
+import { UNMET } from './private-calls.js';
+import { OK } from './replies.js';
+import type { Transaction } from './types.js';
+import { EVENT, expiryTimeOf, streamEvent, update } from './values.js';
+
+/** A request that begins with one of these calls is all or nothing. */
+export const PATCH = 'revert.patch';
+export const ADD = 'revert.add';
+
+/** Changes elements of one key, each on the condition of its present value. Null stands for an absent element. */
+export interface Patch {
+  readonly key: KeyString;
+  readonly type: NamedType;
+  /** The expiry of the key if the patch creates it, and 0 for none. With null, the key must exist. */
+  readonly createdUntilMs: number | null;
+  readonly elements: readonly (readonly [name: ElementName, present: Uint8Array | null, wanted: Uint8Array | null])[];
+}
+
+/** Adds to a counter once, however often it is delivered. */
+export interface Addition {
+  readonly key: KeyString;
+  readonly type: NamedType | 'string';
+  /** Empty for a string. */
+  readonly name: ElementName;
+  readonly amount: Decimal;
+  /** The revisions of the first and the last write that it takes back, by which a later undo knows it. */
+  readonly first: number;
+  readonly last: number;
+  /** A time up to which the archive shows that the addition has not been made. */
+  readonly absentAtMs: number;
+}
+
+/**
+ * A private record marks an addition as made for this long. An addition whose command has not looked at the archive for as
+ * long is refused, so that it cannot arrive after the mark has gone.
+ */
+const MARK_MS = 3_600_000;
+const NO_VALUE = new Uint8Array(0);
+const EVENTS = {
+  hash: { set: 'hset', removed: 'hdel' },
+  set: { set: 'sadd', removed: 'srem' },
+  zset: { set: 'zadd', removed: 'zrem' },
+  stream: { set: 'xadd', removed: 'xdel' },
+} as const;
+
+export function patchCall({ createdUntilMs, elements, key, type }: Patch): CallRequest {
+  const values = elements.flatMap(([name, present, wanted]) => [
+    latin1ToBytes(name),
+    present ?? NO_VALUE,
+    wanted ?? NO_VALUE,
+  ]);
+  return { name: PATCH, args: [...[key, type, String(createdUntilMs ?? '')].map(latin1ToBytes), ...values] };
+}
+
+export function patchOf(args: Arguments): Patch {
+  const [key = '', type, untilMs] = args.slice(0, 3).map(stringOf);
+  const valueAt = (at: number): Uint8Array | null => (args[at]?.length === 0 ? null : (args[at] ?? null));
+  const elements: Patch['elements'][number][] = [];
+  for (let at = 3; at < args.length; at += 3) elements.push([stringOf(args[at]), valueAt(at + 1), valueAt(at + 2)]);
+  return { key, type: type as NamedType, createdUntilMs: untilMs === '' ? null : Number(untilMs), elements };
+}
+
+/** `mark` names the private record, and has the key's hash tag. */
+export function addCall({ absentAtMs, amount, first, key, last, name, type }: Addition, mark: string): CallRequest {
+  const args = [key, type, name, decimalText(amount), ...[first, last, absentAtMs].map(String), mark];
+  return { name: ADD, args: args.map(latin1ToBytes) };
+}
+
+export function additionOf(args: Arguments): Addition {
+  const [key = '', type, name = '', amount = '', ...numbers] = args.map(stringOf);
+  const [first = 0, last = 0, absentAtMs = 0] = numbers.map(Number);
+  return { key, type: type as Addition['type'], name, amount: parseDecimal(amount) ?? 0n, first, last, absentAtMs };
+}
+
+export function expiryValue(expiresAtMs: number | null | undefined): Uint8Array | null {
+  return expiresAtMs ? latin1ToBytes(String(expiresAtMs)) : null;
+}
+
+export function isSameValue(one: Uint8Array | null, other: Uint8Array | null): boolean {
+  return one === null || other === null ? one === other : Buffer.compare(one, other) === 0;
+}
+
+/** An element that has its wanted value already meets its condition, so that a patch can be repeated. */
+const patch: Run = (tx, args) => {
+  const { createdUntilMs, elements, key, type } = patchOf(args);
+  const [item, nowMs] = [tx.get(key), expiryTimeOf(tx)];
+  if (item === null ? createdUntilMs === null : item.type !== type) return UNMET;
+  const collection = tx.collection(key, type) ?? tx.create(key, type);
+  let expiresAtMs = (item === null ? createdUntilMs : item.expiresAtMs) ?? 0;
+  const changes: (readonly [ElementName, Uint8Array | null])[] = [];
+  for (const [name, present, wanted] of elements) {
+    const found = name === EXPIRY_NAME ? expiryValue(expiresAtMs) : readElement(collection, name, nowMs);
+    if (isSameValue(found, wanted)) continue;
+    if (!isSameValue(found, present)) return UNMET;
+    if (name === EXPIRY_NAME) expiresAtMs = Number(stringOf(wanted ?? NO_VALUE));
+    else changes.push([name, wanted]);
+  }
+  // An expiry that has passed would delete the elements of others.
+  if (expiresAtMs > 0 && expiresAtMs <= nowMs) return UNMET;
+  if (changes.length > 0) {
+    writeElements(collection, changes);
+    const [name = '', wanted = null] = changes.find(([, value]) => value !== null) ?? changes[0] ?? [];
+    const isGroup = name.startsWith(NAME.group);
+    tx.store(collection, isGroup ? undefined : EVENTS[type][wanted === null ? 'removed' : 'set']);
+    if (isGroup) tx.notify(streamEvent(wanted === null ? 'xgroup-destroy' : 'xgroup-create'), key);
+  }
+  const stored = tx.get(key);
+  if (stored === null || (stored.expiresAtMs ?? 0) === expiresAtMs) return OK;
+  tx.setExpiry(key, expiresAtMs || null);
+  tx.notify(expiresAtMs === 0 ? EVENT.persist : EVENT.expire, key);
+  return OK;
+};
+
+/** The text of a sum; null if the counter holds no number, or an integer would overflow. */
+function sumText(present: Decimal | null, amount: Decimal): string | null {
+  if (present === null) return null;
+  const [before, after] = [present, present + amount].map(decimalText) as [string, string];
+  const isInteger = (text: string): boolean => !text.includes('.') && isInt64(BigInt(text));
+  return isInteger(before) && !after.includes('.') && !isInteger(after) ? null : after;
+}
+
+/** Returns false unless the counter exists, and holds a number. */
+function addTo(tx: Transaction, { amount, key, name, type }: Addition): boolean {
+  const item = tx.get(key);
+  if (item === null || (item.type ?? 'string') !== type) return false;
+  if (type === 'string') {
+    const sum = sumText(numberIn(valueOf(item)), amount);
+    if (sum !== null) update(tx, key, latin1ToBytes(sum), item, EVENT.incrby);
+    return sum !== null;
+  }
+  const collection = tx.collection(key, type);
+  const value = readElement(collection, name, expiryTimeOf(tx));
+  const sum = value && sumText(numberOfElement(type, value), amount);
+  if (collection === null || value === null || sum === null) return false;
+  const [element] = decodeValue(type, value);
+  const changed =
+    element?.kind === 'field'
+      ? { ...element, value: latin1ToBytes(sum) }
+      : ({ kind: 'scored', member: bytesOfName(name), score: Number(sum) } as const);
+  writeElements(collection, [[name, encodeValue([changed])]]);
+  tx.store(collection, type === 'hash' ? 'hincrby' : 'zincr');
+  return true;
+}
+
+const add: Run = (tx, args) => {
+  const [addition, mark] = [additionOf(args), privateKey(PRIVATE.once + stringOf(args.at(-1)))];
+  if (tx.get(mark) !== null) return OK;
+  if (tx.nowMs >= addition.absentAtMs + MARK_MS || !addTo(tx, addition)) return UNMET;
+  tx.put(mark, NO_VALUE, Math.max(tx.nowMs, addition.absentAtMs) + MARK_MS);
+  return OK;
+};
+
+const INTERNAL = { level: ELEMENT_UNDO_LEVEL, since: '7.4.0', arguments: [], creates: false } as const;
+
+export const UNDO_COMMANDS = defineCommands('generic', [
+  {
+    ...INTERNAL,
+    name: PATCH,
+    summary: 'Change elements that have their expected values',
+    flags: ['write', 'denyoom'],
+    arity: -7,
+    keys: [1, 1, 1],
+    work: 'unbounded',
+    run: patch,
+  },
+  { ...INTERNAL, name: ADD, summary: 'Add to a counter once', flags: ['write'], arity: 9, keys: [1, 1, 1], run: add },
+]);
