@@ -75,6 +75,7 @@ async function catalogOf(router: Router): Promise<Catalog> {
     librariesRevision: router.system?.functions.known.revision ?? 0,
     rewind: router.system?.rewind ?? undefined,
     hurryUntilMs: router.system?.hurryUntilMs,
+    featureLevel: router.featureLevel?.current,
   };
 }
 

@@ -2,6 +2,7 @@
 import { hash } from 'node:crypto';
 import type { Author } from '../base/author.js';
 import { isKvorumError, KvorumError } from '../base/errors/error.js';
+import { slotTagOf } from '../base/hash-slot.js';
 import { LIMITS } from '../base/limits.js';
 import { valueOf } from '../commands/arguments.js';
 import { budgetRefusal } from '../commands/budget.js';
@@ -10,8 +11,9 @@ import { isUnmet } from '../commands/private-calls.js';
 import { isError } from '../commands/replies.js';
 import { withStringsJoined } from '../commands/restored-strings.js';
 import { CHUNKS_LOST, REVISION_CHECK, REWIND_HOLD } from '../commands/revert-calls.js';
+import { ADD, additionArguments, PATCH, patchArguments, type Addition } from '../commands/undo-calls.js';
 import { isWhole } from '../kv/collections/chunk.js';
-import { REWIND_LEVEL } from '../kv/feature-level.js';
+import { ELEMENT_UNDO_LEVEL, REWIND_LEVEL } from '../kv/feature-level.js';
 import { PRIVATE } from '../kv/private-records.js';
 import type { CallRequest, Command, KeyString } from '../kv/types.js';
 import type { Keyspace, Router, WriteOptions } from '../replica/router.js';
@@ -33,8 +35,12 @@ function loadIdOf(load: number, key: KeyString): number {
   return hash('sha1', `${load} ${key}`, 'buffer').readUIntBE(0, 6) || 1;
 }
 
-function keyOf({ deleted, items, moves }: Unit): KeyString {
-  return items[0]?.key ?? deleted[0]?.key ?? moves[0] ?? '';
+function hasElements({ additions, patches }: Unit): boolean {
+  return additions.length + patches.length > 0;
+}
+
+function keyOf({ additions, deleted, items, moves, patches }: Unit): KeyString {
+  return (items[0] ?? deleted[0] ?? patches[0] ?? additions[0])?.key ?? moves[0] ?? '';
 }
 
 function supersededError(): KvorumError {
@@ -66,9 +72,17 @@ export class RevertWrites {
     const { rewindId } = this.#mode;
     const isMove = (record: string): boolean => record.startsWith(PRIVATE.move) || record.startsWith(PRIVATE.value);
     if (
-      units.some((unit) => keyOf(unit) === '' || !unit.moves.every(isMove) || (rewindId === 0 && unit.moves.length > 0))
+      units.some(
+        (unit) =>
+          keyOf(unit) === '' ||
+          !unit.moves.every(isMove) ||
+          (rewindId === 0 ? unit.moves.length > 0 : hasElements(unit)),
+      )
     )
-      throw new KvorumError('bad_request', 'A unit is empty, or names a record that it may not delete');
+      throw new KvorumError('bad_request', 'A unit is empty, or has a part that its command may not write');
+    // The command has seen the level at another replica.
+    if ((this.#router.featureLevel?.current ?? Infinity) < ELEMENT_UNDO_LEVEL && units.some(hasElements))
+      throw new KvorumError('busy', `An undo of elements needs feature level ${ELEMENT_UNDO_LEVEL}`);
     if (rewindId === 0 && !can.order)
       throw new KvorumError('unsupported_by_engine', `Keyspace ${name} has no leader, and so no conditional write`);
     if (rewindId === 0) return await allEnded(units.map((unit) => this.#submit(this.#checksOf(unit), [unit])));
@@ -107,15 +121,26 @@ export class RevertWrites {
     return { ...loadCall({ key, staging, id, replaces: true }, chunk), name: 'revert.load' };
   }
 
+  /** Each run of an undo gives the same increments the same mark. */
+  #addCall(addition: Addition): CallRequest {
+    const { first, key, last, name } = addition;
+    const id = hash('sha1', JSON.stringify([key, name, first, last]), 'base64url');
+    const tag = slotTagOf(key, this.#router.configOf(this.#keyspace.name)?.hashSeed);
+    return requestOf([ADD, ...additionArguments(addition), id + tag]);
+  }
+
   async #submit(checks: readonly CallRequest[], units: readonly Unit[]): Promise<Outcome> {
-    const writes = units.flatMap(({ deleted, items, moves }) => [
+    const writes = units.flatMap(({ additions, deleted, items, moves, patches }) => [
+      ...patches.map((patch) => ({ name: PATCH, args: patchArguments(patch) })),
+      ...additions.map((addition) => this.#addCall(addition)),
       ...deleted.map(({ key }) => requestOf(['del', key])),
       ...items.map((item) => this.#callOf(item)),
       ...moves.map((record) => requestOf(['private.del', record])),
     ]);
     // The keyspace has taken these keys and values before, whatever its limits are now.
     const limits = { keyBytes: LIMITS.keyBytesCeiling, valueBytes: LIMITS.valueBytesCeiling };
-    const command = { operations: [], calls: { list: [...checks, ...writes], ...limits, level: REWIND_LEVEL } };
+    const level = units.some(hasElements) ? ELEMENT_UNDO_LEVEL : REWIND_LEVEL;
+    const command = { operations: [], calls: { list: [...checks, ...writes], ...limits, level } };
     try {
       const joined = { ...command, calls: withStringsJoined(command.calls, this.#router.featureLevel?.current) };
       const { replies = [] } = await submitted(this.#keyspace, joined, { ignoresBound: true }, this.#author);

@@ -45,7 +45,13 @@ const LOGGED_CALL_BYTES = 8;
 const LARGE_REPLY_BYTES = 1024 * 1024;
 
 /** A request that begins with one of these calls is undone by its first error. */
-const ALL_OR_NOTHING: ReadonlySet<string | undefined> = new Set([PRIVATE_CHECK, REVISION_CHECK, REWIND_HOLD, PATCH, ADD]);
+const ALL_OR_NOTHING: ReadonlySet<string | undefined> = new Set([
+  PRIVATE_CHECK,
+  REVISION_CHECK,
+  REWIND_HOLD,
+  PATCH,
+  ADD,
+]);
 
 export interface StagedCalls {
   /** The transaction with the staged changes, which the caller commits. */

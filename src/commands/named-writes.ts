@@ -10,7 +10,9 @@ export interface NamedWrite {
   readonly increment: number | null;
 }
 
-type Reader = (args: readonly Uint8Array[]) => readonly (readonly [member: Uint8Array | null, increment: number | null])[];
+type Reader = (
+  args: readonly Uint8Array[],
+) => readonly (readonly [member: Uint8Array | null, increment: number | null])[];
 
 function numberAt(args: readonly Uint8Array[], at: number): number {
   return Number(stringOf(args.at(at)));
@@ -48,7 +50,9 @@ const READERS = new Map<string, Reader>([
 
 function hasIncrOption(args: readonly Uint8Array[]): boolean {
   const at = args.length <= 9 ? optionAt(args, 'incr', -2) : -1;
-  return at > 0 && args.slice(1, at).every(({ length }, before) => length === 2 && Number.isNaN(numberAt(args, before + 1)));
+  return (
+    at > 0 && args.slice(1, at).every(({ length }, before) => length === 2 && Number.isNaN(numberAt(args, before + 1)))
+  );
 }
 
 export function namedWritesOf({ args, name }: CallRequest): readonly NamedWrite[] {

@@ -61,10 +61,14 @@ export const CALLS: ReadonlyMap<string, CallSpec> = new Map(SPECS.map((spec) => 
 assert(CALLS.size === SPECS.length, 'command names are unique');
 
 const INTERNAL_CALLS: ReadonlyMap<string, CallSpec> = new Map(
-  [...CHUNK_COMMANDS, ...RECLAIM_COMMANDS, ...EVICT_COMMANDS, ...PRIVATE_COMMANDS, ...REVERT_COMMANDS, ...UNDO_COMMANDS].map((spec) => [
-    spec.name,
-    spec,
-  ]),
+  [
+    ...CHUNK_COMMANDS,
+    ...RECLAIM_COMMANDS,
+    ...EVICT_COMMANDS,
+    ...PRIVATE_COMMANDS,
+    ...REVERT_COMMANDS,
+    ...UNDO_COMMANDS,
+  ].map((spec) => [spec.name, spec]),
 );
 
 /** CALLS, and the internal calls that only a replica issues: neither clients nor scripts can name those. */

@@ -1,12 +1,15 @@
 /** The internal calls with which `kvorum undo` changes single elements and counters (transfer/revert/DESIGN.md). */
 import { Buffer } from 'node:buffer';
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
+import { LIMITS } from '../base/limits.js';
 import {
   bytesOfName,
   decodeValue,
   encodeValue,
   EXPIRY_NAME,
+  isValueOf,
   NAME,
+  NAMED_TYPES,
   numberIn,
   numberOfElement,
   readElement,
@@ -15,10 +18,11 @@ import {
   type NamedType,
 } from '../kv/collections/named-elements.js';
 import { decimalText, parseDecimal, type Decimal } from '../kv/decimal.js';
+import { DecodeError } from '../kv/decode-error.js';
 import { ELEMENT_UNDO_LEVEL } from '../kv/feature-level.js';
 import { isInt64 } from '../kv/integer.js';
 import { PRIVATE, privateKey } from '../kv/private-records.js';
-import type { CallRequest, KeyString } from '../kv/types.js';
+import type { KeyString } from '../kv/types.js';
 import { stringOf, valueOf } from './arguments.js';
 import { defineCommands, type Arguments, type Run } from './definition.js';
 import { UNMET } from './private-calls.js';
@@ -66,16 +70,16 @@ const EVENTS = {
   stream: { set: 'xadd', removed: 'xdel' },
 } as const;
 
-export function patchCall({ createdUntilMs, elements, key, type }: Patch): CallRequest {
+export function patchArguments({ createdUntilMs, elements, key, type }: Patch): Uint8Array[] {
   const values = elements.flatMap(([name, present, wanted]) => [
     latin1ToBytes(name),
     present ?? NO_VALUE,
     wanted ?? NO_VALUE,
   ]);
-  return { name: PATCH, args: [...[key, type, String(createdUntilMs ?? '')].map(latin1ToBytes), ...values] };
+  return [...[key, type, String(createdUntilMs ?? '')].map(latin1ToBytes), ...values];
 }
 
-export function patchOf(args: Arguments): Patch {
+function patchOf(args: Arguments): Patch {
   const [key = '', type, untilMs] = args.slice(0, 3).map(stringOf);
   const valueAt = (at: number): Uint8Array | null => (args[at]?.length === 0 ? null : (args[at] ?? null));
   const elements: Patch['elements'][number][] = [];
@@ -83,16 +87,44 @@ export function patchOf(args: Arguments): Patch {
   return { key, type: type as NamedType, createdUntilMs: untilMs === '' ? null : Number(untilMs), elements };
 }
 
-/** `mark` names the private record, and has the key's hash tag. */
-export function addCall({ absentAtMs, amount, first, key, last, name, type }: Addition, mark: string): CallRequest {
-  const args = [key, type, name, decimalText(amount), ...[first, last, absentAtMs].map(String), mark];
-  return { name: ADD, args: args.map(latin1ToBytes) };
+/** The call has one more argument: the name of its mark, with the key's hash tag. */
+export function additionArguments({ absentAtMs, amount, first, key, last, name, type }: Addition): Uint8Array[] {
+  return [key, type, name, decimalText(amount), ...[first, last, absentAtMs].map(String)].map(latin1ToBytes);
 }
 
 export function additionOf(args: Arguments): Addition {
   const [key = '', type, name = '', amount = '', ...numbers] = args.map(stringOf);
   const [first = 0, last = 0, absentAtMs = 0] = numbers.map(Number);
   return { key, type: type as Addition['type'], name, amount: parseDecimal(amount) ?? 0n, first, last, absentAtMs };
+}
+
+function isCount(number: number): boolean {
+  return Number.isSafeInteger(number) && number >= 0;
+}
+
+function isKey({ length }: KeyString): boolean {
+  return length > 0 && length <= LIMITS.keyBytesCeiling;
+}
+
+/** Throws DecodeError for a patch that must not enter the log. */
+export function checkedPatchOf(args: Arguments): Patch {
+  const found = patchOf(args);
+  const { createdUntilMs, elements, key, type } = found;
+  const isValid = ([name, , wanted]: Patch['elements'][number]): boolean =>
+    name === EXPIRY_NAME ? isCount(Number(stringOf(wanted ?? NO_VALUE))) : isValueOf(type, name, wanted);
+  const hasNames = elements.length > 0 && new Set(elements.map(([name]) => name)).size === elements.length;
+  if (isKey(key) && NAMED_TYPES.includes(type) && isCount(createdUntilMs ?? 0) && hasNames && elements.every(isValid))
+    return found;
+  throw new DecodeError('a malformed patch');
+}
+
+/** Throws DecodeError. */
+export function checkedAdditionOf(args: Arguments): Addition {
+  const found = additionOf(args);
+  const { absentAtMs, amount, first, key, last, name, type } = found;
+  const isCounter = type === 'string' ? name === '' : ['hash', 'zset'].includes(type) && isValueOf(type, name, null);
+  if (isKey(key) && isCounter && amount !== 0n && [first, last, absentAtMs + MARK_MS].every(isCount)) return found;
+  throw new DecodeError('a malformed addition');
 }
 
 export function expiryValue(expiresAtMs: number | null | undefined): Uint8Array | null {

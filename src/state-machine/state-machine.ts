@@ -479,6 +479,11 @@ export class KvStateMachine {
     this.#state.onProgress = onProgress;
   }
 
+  /** See ElementStore.onSet. */
+  set onElementSet(onSet: (key: string) => void) {
+    this.#state.elements.onSet = onSet;
+  }
+
   /** Work units (budget.ts) of all commands applied so far, except plain puts. */
   get work(): number {
     return this.#work;

@@ -66,7 +66,7 @@ export const TOOL_ERRORS = {
     resp: 'ERR',
     exit: 2,
     retry: 'never',
-    help: 'The lines that begin with "keep" name the keys and the cause. All other selected writes are undone. kvorum export --at shows what a key held, and restore --rewind also takes back the writes of others.',
+    help: 'The lines that begin with "keep" name each key or element, its former and its present value, and the cause. --partial undoes the rest, and --counters subtracts from counters. kvorum export --at shows what a key held, and restore --rewind also takes back the writes of others.',
   },
   rewind_superseded: {
     title: 'Another rewind is in the way',

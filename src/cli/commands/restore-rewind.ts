@@ -8,6 +8,7 @@ import { withOpenArchive } from '../../transfer/revert/cluster/open-archive.js';
 import { rewindCluster } from '../../transfer/revert/cluster/rewind-cluster.js';
 import { rewindLine, waysOutText, type Unfinished } from '../../transfer/revert/rewind-text.js';
 import type { RewoundKeyspace } from '../../transfer/revert/rewind.js';
+import { CLIENTS } from '../../transfer/revert/undo-traces.js';
 import { KeyActionPrinter } from '../output/key-actions.js';
 import { ProgressLine } from '../output/progress-line.js';
 import { connectedLine, connectedText } from '../pasted-command.js';
@@ -37,7 +38,7 @@ export async function runRewind(
   const progress = new ProgressLine();
   const printer = new KeyActionPrinter(wantsJson(command), progress);
   command.setOptionValue('keyspace', undefined); // The client would take the list for its own keyspace.
-  command.setOptionValue('clientName', 'kvorum-rewind');
+  command.setOptionValue('clientName', CLIENTS.rewind);
   using client = clientOf(command, REQUEST_MS);
   const closed = new ClosedKeyspaces(command, progress);
   const options = { isDryRun, onKey: printer.onKey, warn: printer.warn, onClosed: closed.set };

@@ -8,14 +8,17 @@ import type { Reason } from '../../transfer/revert/undo-ledger.js';
 import type { KeyAction } from '../../transfer/revert/undo.js';
 import { JsonListPrinter } from './json.js';
 import type { ProgressLine } from './progress-line.js';
+import { differenceJson, differenceText } from './undo-values.js';
 import { visible } from './visible.js';
 
 const REASONS: Readonly<Record<Reason, string>> = {
   written: 'written since',
+  counter: 'a counter, changed since',
+  half_move: 'the other half of its MOVE is not selected',
   outside_prefix: 'its transaction has also written keys outside --prefix',
   lock: 'a lock',
   no_leader: 'its keyspace has no leader, and so no conditional write',
-  transaction: 'another key of its transactions is kept',
+  transaction: 'another part of its transactions is kept',
   apart: 'the keys of its transactions are in several partitions now',
   too_large: 'the keys of its transactions are too many for one write',
 };
@@ -61,17 +64,25 @@ export class KeyActionPrinter {
   };
 
   readonly onKey = (done: KeyAction): Promise<void> | undefined => {
-    const { action, key, keyspace } = done;
+    const { action, difference, key, keyspace } = done;
     const { author = null, reason, timeMs } = done.action === 'keep' ? done : { reason: undefined, timeMs: undefined };
     const time = timeMs === undefined ? undefined : utcText(timeMs);
     this.#progress.end();
     this.#json?.add([
-      { action, keyspace, ...keyJson(key), reason, time, ...(author !== null && { author: partsOf(author) }) },
+      {
+        action,
+        keyspace,
+        ...keyJson(key),
+        ...(difference && differenceJson(difference)),
+        reason,
+        time,
+        ...(author !== null && { author: partsOf(author) }),
+      },
     ]);
     if (this.#json === null) {
       const write = `${time === undefined ? '' : `, at ${time}`}${author === null ? '' : ` by ${authorText(author)}`}`;
       process.stdout.write(
-        `${action.padEnd(7)}  ${keyspace}  ${keyText(key)}${reason === undefined ? '' : `  (${REASONS[reason]}${write})`}\n`,
+        `${action.padEnd(7)}  ${keyspace}  ${keyText(key)}${difference === undefined ? '' : `  ${differenceText(difference)}`}${reason === undefined ? '' : `  (${REASONS[reason]}${write})`}\n`,
       );
     }
     return drained();

@@ -17,7 +17,7 @@ import { EXPIRY_FIELD } from './field-expiry.js';
 import { MemberTable, type Entry, type EntryPage } from './member-table.js';
 import { HEAP, sortMetered } from './meter.js';
 
-const TABLE_PREFIX = 1;
+export const EXPIRING_TABLE = 1;
 const TREE_PREFIX = '\x02';
 const TIME_BYTES = 7;
 /** The bytes of an element that inner nodes keep: the time, the position and the start of the field. */
@@ -63,7 +63,7 @@ export class ExpiringFields {
   /** Fields that expire at or before `nowMs` count as expired. */
   constructor(collection: Collection, nowMs: number) {
     this.#collection = collection;
-    this.#table = new MemberTable(collection, TABLE_PREFIX);
+    this.#table = new MemberTable(collection, EXPIRING_TABLE);
     this.#nowMs = nowMs;
   }
 

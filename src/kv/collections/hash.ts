@@ -7,7 +7,7 @@ import { assert } from '../../base/assert.js';
 import type { Prng } from '../../base/prng.js';
 import type { Collection } from './collection.js';
 import type { ElementSink, PairSpans } from './element-sink.js';
-import { ExpiringFields, type ExpiringEntry } from './expiring-fields.js';
+import { EXPIRING_TABLE, ExpiringFields, type ExpiringEntry } from './expiring-fields.js';
 import { EXPIRY_FIELD } from './field-expiry.js';
 import {
   ELEMENT_BYTES_MAX_FIELD,
@@ -22,6 +22,8 @@ import { LOADED_MEMBERS_MIN, type RecordLoader } from './record-load.js';
 import { sampleIndexes } from './sampling.js';
 
 const TABLE_PREFIX = 0;
+/** The prefixes of the member tables that hold fields. */
+export const FIELD_TABLES: readonly number[] = [TABLE_PREFIX, EXPIRING_TABLE];
 /** The header field with the next ordinal. */
 const ORDINAL_FIELD = 2;
 /** The defaults of hash-max-listpack-entries and hash-max-listpack-value in Redis. */

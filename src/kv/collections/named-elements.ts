@@ -6,17 +6,18 @@
  *     value   (varint length | the elements of a chunk)…       one element, or a group with its consumers and pending entries
  */
 import { latin1Slice, latin1ToBytes } from '../../../native-like/bytes/index.js';
+import { LIMITS } from '../../base/limits.js';
 import { ByteReader } from '../byte-reader.js';
 import { ByteWriter } from '../byte-writer.js';
 import { DECIMAL_CHARACTERS_MAX, parseDecimal, type Decimal } from '../decimal.js';
 import type { CollectionType } from '../types.js';
 import { addElements, elementsOfGroup, fieldElement } from './chunk-copy.js';
-import { ChunkBuilder, elementsOf, type Element } from './chunk.js';
+import { ChunkBuilder, elementsOf, sizeProblemOf, type Element } from './chunk.js';
 import type { Collection } from './collection.js';
 import { Hash } from './hash.js';
 import { MemberSet } from './set.js';
 import { SortedSet } from './sorted-set.js';
-import { encodeId, readId, type StreamId } from './stream-id.js';
+import { encodeId, ID_BYTES, readId, type StreamId } from './stream-id.js';
 import { Stream } from './stream.js';
 
 /** The types whose elements have names. Those of a list have only positions. */
@@ -37,6 +38,17 @@ export function nameOf(kind: keyof typeof NAME, bytes: Uint8Array): ElementName 
 
 export function entryName(id: StreamId): ElementName {
   return nameOf('entry', encodeId(id));
+}
+
+/** The name of an element, or of its consumer group. The counters of a stream have none. */
+export function nameOfElement(element: Element): ElementName {
+  if (element.kind === 'entry') return entryName(element.id);
+  if (element.kind === 'counters') return '';
+  if ('group' in element) return nameOf('group', element.group);
+  return nameOf(
+    'member',
+    element.kind === 'field' ? element.field : element.kind === 'value' ? element.value : element.member,
+  );
 }
 
 export function bytesOfName(name: ElementName): Uint8Array {
@@ -63,6 +75,24 @@ export function decodeValue(type: NamedType, value: Uint8Array): readonly Elemen
   for (const reader = new ByteReader(value); !reader.done;)
     chunks.push(elementsOf({ type, elements: value.subarray(reader.take(reader.varint()), reader.at) }));
   return chunks.flat();
+}
+
+/** The expiry of a field; Infinity for any other value. */
+export function expiryOfElement(type: NamedType, value: Uint8Array | null): number {
+  const [element] = type === 'hash' && value !== null ? decodeValue(type, value) : [];
+  return (element?.kind === 'field' ? element.expiresAtMs : undefined) ?? Infinity;
+}
+
+/** Whether `writeElements` can give the value to an element of this name. Throws DecodeError. */
+export function isValueOf(type: NamedType, name: ElementName, value: Uint8Array | null): boolean {
+  const isEntry = name.startsWith(NAME.entry) && name.length === 1 + ID_BYTES;
+  if (type === 'stream' ? !isEntry && !name.startsWith(NAME.group) : !name.startsWith(NAME.member)) return false;
+  if (value === null) return true;
+  const [first, ...rest] = decodeValue(type, value);
+  const isNamed = (element: Element): boolean =>
+    nameOfElement(element) === name && sizeProblemOf(element, LIMITS.valueBytesCeiling) === null;
+  if (first === undefined || first.kind === 'consumer' || first.kind === 'pending' || !isNamed(first)) return false;
+  return rest.every((element) => 'consumer' in element && isNamed(element));
 }
 
 /** Returns null for an absent element, and for a field that has expired by `nowMs`. */

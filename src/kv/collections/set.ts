@@ -37,7 +37,7 @@ import { copyBytes, LOADED_MEMBERS_MIN, type RecordLoader } from './record-load.
 import { sampleIndexes } from './sampling.js';
 import { sift, type Operand, type Sieve } from './sieve.js';
 
-const TABLE_PREFIX = 0;
+export const SET_TABLE = 0;
 const SLOTS_PREFIX = 1;
 /** Each insertion rewrites a chunk, which this many slots keep at about 1 KiB at most. */
 const CHUNK_SLOTS = 16;
@@ -171,7 +171,7 @@ export class MemberSet {
 
   constructor(collection: Collection) {
     this.collection = collection;
-    this.#table = new MemberTable(collection, TABLE_PREFIX);
+    this.#table = new MemberTable(collection, SET_TABLE);
   }
 
   get length(): number {

@@ -25,7 +25,7 @@ import { LOADED_MEMBERS_MIN, type RecordLoader } from './record-load.js';
 import { sampleIndexes } from './sampling.js';
 import { readShort } from './tree-node.js';
 
-const TABLE_PREFIX = 0x6d;
+export const SCORE_TABLE = 0x6d;
 const TREE_PREFIX = 'o';
 const SCORE_BYTES = 8;
 /** The bytes of an element that inner nodes keep: the score, and enough of a member to tell most apart. */
@@ -74,7 +74,7 @@ export class SortedSet {
   /** `nodeBytes` is the size of the tree's nodes, which tests reduce. */
   constructor(collection: Collection, nodeBytes?: number) {
     this.collection = collection;
-    this.#table = new MemberTable(collection, TABLE_PREFIX);
+    this.#table = new MemberTable(collection, SCORE_TABLE);
     this.#nodeBytes = nodeBytes;
   }
 

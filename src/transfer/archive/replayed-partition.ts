@@ -7,10 +7,12 @@ import { RECLAIM_FIELDS } from '../../commands/hash-reclaim.js';
 import { ReadTransaction } from '../../commands/read.js';
 import { AuthorReader } from '../../kv/batch-authors.js';
 import type { BatchReader } from '../../kv/batch-reader.js';
-import type { Collection } from '../../kv/collections/collection.js';
+import type { Collection, SubKey } from '../../kv/collections/collection.js';
+import { ID_BYTES, idOf } from '../../kv/collections/elements.js';
+import { collectionOf } from '../../kv/collections/open-collection.js';
 import { uncompressBatch } from '../../kv/compressed-batch.js';
-import type { Change, ChangeHistory } from '../../kv/history.js';
-import type { KeyString, KvReader } from '../../kv/types.js';
+import type { Cause, Change, ChangeHistory } from '../../kv/history.js';
+import type { CallRequest, Item, KeyString, KvReader } from '../../kv/types.js';
 import type { CopiedKey, StateCopy } from '../../replica/group-admin.js';
 import { copiedKey, copyOfOrdered } from '../../replica/groups/common/state-copy.js';
 import { atKnownLevel } from '../../replica/groups/ordered/group-level.js';
@@ -34,6 +36,15 @@ export interface ReplayedWrite {
   /** True if the write has deleted all keys of the partition, before `changes`. */
   readonly isFlush: boolean;
   readonly changes: readonly KeyChange[];
+  /** See `OrderedReplay.explainSteps`. */
+  readonly cause?: Cause | null;
+}
+
+/** A key as the state holds it, also if it has expired. It is valid until the next step. */
+export interface StoredKey {
+  readonly item: Item;
+  /** Opens a collection, with its expired fields. */
+  readonly open: () => Collection;
 }
 
 /** The state is in a store that may exceed memory. Between the steps of a batch it may be read, but not flushed or copied. */
@@ -90,6 +101,10 @@ export class OrderedReplay implements ReplayedPartition {
   readonly #kv: KvStateMachine;
   /** Null until the first call of `steps`. */
   #history: ChangeHistory | null = null;
+  /** The batch at the command of the last step; null after the step that removes expired keys. */
+  #command: BatchReader | null = null;
+  /** By the id of their collection, the records that the last step has written. See `explainSteps`. */
+  readonly written = new Map<number, Set<SubKey>>();
 
   constructor(chain: Chain, store: CheckpointStore, mark: CheckpointMark) {
     this.chain = chain;
@@ -137,13 +152,40 @@ export class OrderedReplay implements ReplayedPartition {
     const [authors, steps] = [new AuthorReader(batch), this.#kv.applyInSteps(batch)];
     this.#appliedBytes += batch.length;
     for (;;) {
+      if (this.written.size > 0) this.written.clear();
       const { done, value } = atKnownLevel(this.#group, () => steps.next());
+      this.#command = value?.reader ?? null;
       if (done === true) noteMoves?.();
       if (done === true) return yield this.#takeWrites(history, EXPIRY);
       const author = authors.next() ?? ownAuthorOf(value.reader);
       for (let rest = value.commands - 1; rest > 0; rest--) authors.next();
       yield this.#takeWrites(history, author);
     }
+  }
+
+  /** From now on, each write of `steps` has its cause, and `written` the records of the step. */
+  explainSteps(): void {
+    (this.#history ??= this.#keepHistory()).keepsCauses = true;
+    this.#kv.onElementSet = (key) => {
+      const subKeys = this.written.get(idOf(key)) ?? new Set<SubKey>();
+      if (key.length > ID_BYTES) this.written.set(idOf(key), subKeys.add(key.slice(ID_BYTES)));
+    };
+  }
+
+  /** The calls of the last step. A change set has none. */
+  calls(): readonly CallRequest[] {
+    return this.#command?.changeSet() === null ? (this.#command.decode().calls?.list ?? []) : [];
+  }
+
+  /** The time by which keys and fields have expired. */
+  get expiryMs(): number {
+    return this.reader.expiryTimeOf?.('') ?? 0;
+  }
+
+  stored(key: KeyString): StoredKey | null {
+    const state = this.#kv.projectionBase;
+    const item = state.useAt(key, 0);
+    return item && { item, open: () => collectionOf(state.elements, key, item) };
   }
 
   /** The history lists no key of a flush, since there may be millions. */
@@ -158,7 +200,8 @@ export class OrderedReplay implements ReplayedPartition {
     const writes: ReplayedWrite[] = [];
     for (let position: number = history.first; position <= history.last; position++) {
       const changes = history.at(position as Revision).map(keyChangeOf);
-      writes.push({ author, origin: this.#group, position, isFlush: position === history.flushed, changes });
+      const cause = history.keepsCauses ? history.causeOf(position as Revision) : null;
+      writes.push({ author, origin: this.#group, position, isFlush: position === history.flushed, changes, cause });
     }
     history.trim(0, 0);
     return writes;

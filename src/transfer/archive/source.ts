@@ -87,6 +87,8 @@ export interface Catalog {
   readonly rewind?: Rewind | undefined;
   /** Until this time a command waits for the archive. */
   readonly hurryUntilMs?: number | undefined;
+  /** The cluster's feature level. A replica of 0.10 does not tell it. */
+  readonly featureLevel?: number | undefined;
 }
 
 /** An archiver's claim to an archive, and its progress. Each report renews the claim. */

@@ -2,6 +2,14 @@
 import { latin1ToBytes } from '../../../native-like/bytes/index.js';
 import { stringOf } from '../../commands/arguments.js';
 import { decodeReplies, encodeReplies } from '../../commands/reply-codec.js';
+import {
+  additionArguments,
+  checkedAdditionOf,
+  checkedPatchOf,
+  patchArguments,
+  type Addition,
+  type Patch,
+} from '../../commands/undo-calls.js';
 import { DecodeError } from '../../kv/decode-error.js';
 import type { KeyString } from '../../kv/types.js';
 import type { Rewind } from '../../replica/system-control.js';
@@ -15,6 +23,9 @@ export interface Unit {
   readonly deleted: readonly Pick<BackupItem, 'key' | 'revision'>[];
   /** The private records of MOVE commands that a rewind abandons. */
   readonly moves: readonly string[];
+  /** The elements and counters of an undo. */
+  readonly patches: readonly Patch[];
+  readonly additions: readonly Addition[];
 }
 
 export interface WriteMode {
@@ -25,7 +36,7 @@ export interface WriteMode {
 }
 
 /**
- * - `changed`: a key has another revision.
+ * - `changed`: a key has another revision, or an element another value.
  * - `lost`: the earlier chunks of a collection were reclaimed.
  * - `apart`: the keys are in several partitions now.
  * - `too_large`: the unit exceeds a limit of one request.
@@ -56,10 +67,16 @@ export interface RevertTarget {
 
 export function encodeUnits(units: readonly Unit[]): Uint8Array {
   const writer = new ItemWriter();
-  const encoded = units.map(({ deleted, items, moves }) => {
+  const encoded = units.map(({ additions, deleted, items, moves, patches }) => {
     for (const item of items) writer.add(item);
     const deletions = deleted.map(({ key, revision }) => [latin1ToBytes(key), revision]);
-    return [writer.take(), deletions, moves.map(latin1ToBytes)];
+    return [
+      writer.take(),
+      deletions,
+      moves.map(latin1ToBytes),
+      patches.map(patchArguments),
+      additions.map(additionArguments),
+    ];
   });
   return encodeReplies(encoded);
 }
@@ -83,11 +100,14 @@ function deletionOf(value: unknown): { readonly key: KeyString; readonly revisio
 /** Throws DecodeError. */
 export function decodeUnits(bytes: Uint8Array): readonly Unit[] {
   return decodeReplies(bytes).map((unit) => {
-    const [items, deleted, moves] = listOf(unit);
+    // The command of 0.10 sends neither patches nor additions.
+    const [items, deleted, moves, patches = [], additions = []] = listOf(unit);
     return {
       items: [...readItems(bytesOf(items))],
       deleted: listOf(deleted).map(deletionOf),
       moves: listOf(moves).map((name) => stringOf(bytesOf(name))),
+      patches: listOf(patches).map((args) => checkedPatchOf(listOf(args).map(bytesOf))),
+      additions: listOf(additions).map((args) => checkedAdditionOf(listOf(args).map(bytesOf))),
     };
   });
 }

@@ -1,26 +1,27 @@
-/** Takes back selected writes, each on the condition that nobody has written its keys since (DESIGN.md). */
+/** Takes back selected writes, each on the condition that nobody has written its keys or elements since (DESIGN.md). */
 import { isKvorumError, KvorumError } from '../../base/errors/error.js';
 import { utcText } from '../../base/time-text.js';
+import { ELEMENT_UNDO_LEVEL } from '../../kv/feature-level.js';
 import type { KeyString } from '../../kv/types.js';
-import type { CopiedKey } from '../../replica/group-admin.js';
 import { checkCluster } from '../archive/catalog.js';
-import type { BackupItem } from '../backup/format/items.js';
 import type { ArchiveTail, Timing } from './archive-tail.js';
 import type { FollowerOptions } from './log-follower.js';
 import { unfinishedText } from './rewind-text.js';
 import { ScratchMap } from './scratch-map.js';
 import { gapsIn, gapText, keyspacesSince, type Selection } from './selection.js';
-import type { Outcome, RevertTarget, Unit } from './target.js';
-import { UndoLedger, type Entry, type Group, type Obstacle } from './undo-ledger.js';
+import type { Outcome, RevertTarget } from './target.js';
+import { UndoLedger, type Obstacle } from './undo-ledger.js';
+import { UndoPlan, type Difference, type Group } from './undo-plan.js';
 import { UndoReplay } from './undo-replay.js';
-import { UnitSender, unitOf } from './unit-sender.js';
-import { bytesOf, isSame, itemsOf, liveAt } from './values.js';
+import { differencesOf, isDeletion, verdictOn, UndoWriter } from './undo-units.js';
 
-/** What a command does to one key, or in a dry run would do. */
-export type KeyAction = { readonly keyspace: string; readonly key: KeyString } & (
-  | { readonly action: 'restore' | 'delete' }
-  | ({ readonly action: 'keep' } & Obstacle)
-);
+/** What a command does to one key or element, or in a dry run would do. */
+export type KeyAction = {
+  readonly keyspace: string;
+  readonly key: KeyString;
+  /** Absent in a rewind. */
+  readonly difference?: Difference;
+} & ({ readonly action: 'restore' | 'delete' } | ({ readonly action: 'keep' } & Obstacle));
 
 export interface RevertOptions extends Timing, Pick<FollowerOptions, 'onProgress' | 'scratch'> {
   readonly tail: ArchiveTail;
@@ -28,69 +29,63 @@ export interface RevertOptions extends Timing, Pick<FollowerOptions, 'onProgress
   readonly isDryRun: boolean;
   /** Returns a random integer below 2^48. */
   readonly random: () => number;
-  /** Gets each key that is kept, and in a dry run each key that would change. The command waits for a returned promise. */
+  /** Gets each key or element that is kept, and in a dry run each that would change. The command waits for a returned promise. */
   readonly onKey: (action: KeyAction) => Promise<void> | undefined;
   readonly warn: (warning: string) => void;
+}
+
+export interface UndoRequest extends Selection {
+  /** True to write the rest although conflicts remain. */
+  readonly isPartial: boolean;
+  /** True to take back, by their inverse, the increments of counters to which others have added since. */
+  readonly invertsIncrements: boolean;
 }
 
 export interface Undone {
   /** The end of the selection. */
   readonly untilMs: number;
   readonly writes: number;
+  /** True if conflicts have kept the undo from writing anything. `restored` and `deleted` are then what a partial one would do. */
+  readonly isRefused: boolean;
+  /** Numbers of keys. A key of which some elements are restored and others kept counts as both. */
   readonly restored: number;
   readonly deleted: number;
   /** The keys that hold already what they held before, as after an interrupted run. */
   readonly unchanged: number;
   readonly kept: number;
+  /** The keys and elements that are kept as counters. */
+  readonly counters: number;
 }
 
-/** One unit is one request, which holds 16 MiB. The leader keeps about a kilobyte for each key while it runs the unit. */
-const UNIT = { bytes: 12 * 1024 * 1024, keys: 100_000 } as const;
-/** A unit that has failed is judged again, since its own earlier attempt or an expiry may have changed its keys. */
-const ROUNDS = 3;
-const RETRIED_MAX = 100_000;
+/** A unit that has failed is judged again, since its own earlier attempt, an expiry or an emptied key may be the only cause. */
+const ROUNDS = 5;
 
-/** One key that differs from what it held before. */
-interface Difference {
-  readonly entry: Entry;
-  readonly wanted: CopiedKey | null;
-  /** The revision that the key has, as a client sees it. */
-  readonly revision: number;
-  readonly obstacle: Obstacle | null;
-}
+/** What has happened to a key. A write whose answer was lost may fail when it is repeated, and has still taken effect. */
+const MARK = { tried: 1, done: 2, deletes: 4, kept: 8 } as const;
 
-type Retried = readonly [keyspace: string, group: Group, obstacle: Obstacle];
-
-export async function undo(selection: Selection, options: RevertOptions): Promise<Undone> {
+export async function undo(request: UndoRequest, options: RevertOptions): Promise<Undone> {
   const { cluster, scratch, tail, warn } = options;
   const catalog = await cluster.catalog();
   checkCluster(tail.target.address, tail.contents.summary, catalog);
   if (catalog.rewind?.endedMs === null) throw new KvorumError('rewind_superseded', unfinishedText(catalog.rewind));
-  const [{ sinceMs }, nowMs] = [selection, catalog.completeMs];
-  const untilMs = Math.min(selection.untilMs ?? Infinity, nowMs);
+  const [{ sinceMs }, nowMs] = [request, catalog.completeMs];
+  const untilMs = Math.min(request.untilMs ?? Infinity, nowMs);
   if (sinceMs > untilMs)
     throw new KvorumError(
       'usage',
       `--since is after ${untilMs === nowMs ? "the cluster's time, " : ''}${utcText(untilMs)}`,
     );
-  await tail.reach(nowMs, selection.keyspaces, cluster, options);
-  await tail.checkOwner(selection.keyspaces, cluster, options);
-  const keyspaces = keyspacesSince(tail, selection.keyspaces, sinceMs);
+  await tail.reach(nowMs, request.keyspaces, cluster, options);
+  await tail.checkOwner(request.keyspaces, cluster, options);
+  const keyspaces = keyspacesSince(tail, request.keyspaces, sinceMs);
   checkWhole(tail, keyspaces, sinceMs, untilMs);
   const ledger = new UndoLedger(new ScratchMap(scratch.newStore()));
-  const replay = new UndoReplay({ ...options, ledger, selection: { ...selection, keyspaces, untilMs } });
+  const replay = new UndoReplay({ ...options, ledger, selection: { ...request, keyspaces, untilMs } });
   await replay.advance();
-  if (replay.unnamed > 0 && selection.by.length > 0)
-    warn(
-      `${replay.unnamed} writes in that time name no author, as those through a replica of 0.9, and --by selects none of them.`,
-    );
-  const run = new UndoRun(ledger, replay, options);
-  await run.write(keyspaces);
-  return { untilMs, writes: replay.writes, ...run.counts };
-}
-
-function isBehind(error: unknown): error is KvorumError {
-  return isKvorumError(error) && error.code === 'archive_behind';
+  if (replay.unnamed > 0 && request.by.length > 0)
+    warn(`${replay.unnamed} writes in that time name no author, and --by selects none of them.`);
+  const counts = await new UndoRun({ ...options, ...request, keyspaces, ledger, replay }, nowMs).run();
+  return { untilMs, writes: replay.writes, ...counts };
 }
 
 /** Throws unless the archive has every write of the span. */
@@ -114,139 +109,133 @@ function checkWhole(
   }
 }
 
+interface RunOptions extends RevertOptions, UndoRequest {
+  readonly ledger: UndoLedger;
+  readonly replay: UndoReplay;
+}
+
 class UndoRun {
-  readonly counts = { restored: 0, deleted: 0, unchanged: 0, kept: 0 };
-  readonly #ledger: UndoLedger;
-  readonly #replay: UndoReplay;
-  readonly #options: RevertOptions;
-  #failed: Retried[] = [];
-  #nowMs = 0;
+  readonly #options: RunOptions;
+  /** By the id of a key's entry. */
+  readonly #marks: Uint8Array;
+  /** The groups that the cluster has refused for good, by their ids. */
+  readonly #refused = new Map<string, Obstacle>();
+  /** The time up to which the replay has every write. */
+  #replayedMs: number;
+  #featureLevel = 0;
+  #counters = 0;
 
-  constructor(ledger: UndoLedger, replay: UndoReplay, options: RevertOptions) {
-    this.#ledger = ledger;
-    this.#replay = replay;
+  constructor(options: RunOptions, replayedMs: number) {
     this.#options = options;
+    this.#marks = new Uint8Array(options.ledger.lastId + 1);
+    this.#replayedMs = replayedMs;
   }
 
-  async write(keyspaces: readonly string[]): Promise<void> {
-    const { cluster, tail } = this.#options;
-    this.#nowMs = (await cluster.catalog()).completeMs;
-    for (const keyspace of keyspaces) await this.#round(keyspace, this.#ledger.groupsOf(keyspace), false);
-    for (let round = 1; round < ROUNDS && this.#failed.some(isWorthRetrying); round++) {
-      this.#nowMs = (await cluster.catalog()).completeMs;
-      const error = await tail.reach(this.#nowMs, keyspaces, cluster, this.#options).catch((cause: Error) => cause);
-      if (isBehind(error)) break;
-      if (error !== undefined) throw error;
-      await this.#replay.advance();
-      const retried = this.#failed.filter(isWorthRetrying);
-      this.#failed = this.#failed.filter((each) => !isWorthRetrying(each));
-      for (const keyspace of keyspaces)
-        await this.#round(
-          keyspace,
-          retried.flatMap(([name, group]) => (name === keyspace ? [group] : [])),
-          true,
-        );
+  async run(): Promise<Omit<Undone, 'untilMs' | 'writes'>> {
+    const { isDryRun, isPartial } = this.#options;
+    let plan = await this.#plan();
+    const { hasConflicts, hasElements } = this.#survey(plan);
+    if (hasElements && this.#featureLevel < ELEMENT_UNDO_LEVEL) {
+      const detail = `This undo changes single elements, which needs feature level ${ELEMENT_UNDO_LEVEL}. Nothing was changed. Finish the upgrade (docs/upgrading.md), or use the kvorum command of 0.10`;
+      throw new KvorumError('unsupported_operation', detail);
     }
-    await this.#keepFailed();
-  }
-
-  async #keepFailed(): Promise<void> {
-    for (const [keyspace, group, obstacle] of this.#failed.splice(0)) await this.#keep(keyspace, group, obstacle);
-  }
-
-  async #round(keyspace: string, groups: AsyncIterable<Group> | Iterable<Group>, isRetry: boolean): Promise<void> {
-    const { cluster, random } = this.#options;
-    const sender = new UnitSender(cluster, keyspace, { rewindId: 0, load: random() });
-    for await (const group of groups) {
-      await this.#undoGroup(keyspace, group, sender, isRetry);
-      if (this.#failed.length > RETRIED_MAX) await this.#keepFailed();
+    const isRefused = hasConflicts && !isPartial;
+    if (isDryRun || isRefused) await this.#report(plan, isDryRun ? 'listed' : 'counted');
+    else {
+      let [round, isWritten] = [0, false];
+      while (round++ < ROUNDS && !(isWritten = await this.#write(plan))) plan = await this.#planAgain();
+      if (hasConflicts || round > 1) await this.#report(plan, isWritten ? 'written' : 'kept');
     }
-    await sender.finish();
+    return { isRefused, counters: this.#counters, ...this.#counts() };
   }
 
-  *#differencesIn(keyspace: string, group: Group): Generator<Difference, void, undefined> {
-    for (const entry of group()) {
-      const stored = this.#replay.present(keyspace, entry.key);
-      const obstacle = this.#replay.obstacleOf(keyspace, entry, stored);
-      const wanted = liveAt(this.#ledger.saved(keyspace, entry.key), this.#nowMs);
-      const present = liveAt(stored, this.#nowMs);
-      // Without a twin, what the key held before is unknown.
-      if (obstacle?.reason === 'no_leader' || !isSame(wanted, present, obstacle !== null))
-        yield { entry, wanted, revision: present?.revision ?? 0, obstacle };
+  async #plan(): Promise<UndoPlan> {
+    const { completeMs: nowMs, featureLevel = 0 } = await this.#options.cluster.catalog();
+    this.#featureLevel = featureLevel;
+    return await UndoPlan.of({ ...this.#options, nowMs });
+  }
+
+  async #planAgain(): Promise<UndoPlan> {
+    const { cluster, keyspaces, replay, tail } = this.#options;
+    const { completeMs } = await cluster.catalog();
+    await tail.reach(completeMs, keyspaces, cluster, this.#options).catch((cause: unknown) => {
+      if (!isKvorumError(cause)) throw cause;
+      throw new KvorumError(cause.code, `${cause.message}. A part of the writes may be undone: repeat the undo`, {
+        cause,
+      });
+    });
+    await replay.advance();
+    this.#replayedMs = completeMs;
+    return await this.#plan();
+  }
+
+  #survey(plan: UndoPlan): { readonly hasConflicts: boolean; readonly hasElements: boolean } {
+    let [hasConflicts, hasElements] = [false, false];
+    for (const verdict of this.#verdicts(plan)) {
+      if ('obstacle' in verdict) hasConflicts = true;
+      else hasElements ||= verdict.differences.some(({ counter, name }) => name !== null || counter !== null);
+    }
+    return { hasConflicts, hasElements };
+  }
+
+  *#verdicts(plan: UndoPlan): Generator<{ readonly group: Group } & ReturnType<typeof verdictOn>, void, undefined> {
+    for (const group of plan.groups()) {
+      const obstacle = this.#refused.get(group.id);
+      yield { group, ...(obstacle === undefined ? verdictOn(group) : { obstacle }) };
     }
   }
 
-  async #undoGroup(keyspace: string, group: Group, sender: UnitSender, isRetry: boolean): Promise<void> {
-    const { isDryRun, onKey } = this.#options;
-    const differences: Difference[] = [];
-    let bytes = 0;
-    for (const difference of this.#differencesIn(keyspace, group)) {
-      const { entry, obstacle, wanted } = difference;
-      bytes += wanted !== null && 'values' in wanted ? bytesOf(wanted) : entry.key.length;
-      if (obstacle !== null || differences.push(difference) > UNIT.keys || bytes > UNIT.bytes)
-        return await this.#keep(keyspace, group, { reason: obstacle === null ? 'too_large' : 'transaction' });
+  #mark(differences: readonly Difference[], mark: number): void {
+    for (const difference of differences) {
+      const { id } = difference.entry;
+      this.#marks[id] = (this.#marks[id] ?? 0) | mark | (isDeletion(difference) ? MARK.deletes : 0);
     }
-    const deleted = differences.filter(({ wanted }) => wanted === null).length;
-    const count = (): void => {
-      this.counts.restored += differences.length - deleted;
-      this.counts.deleted += deleted;
-      // After a failed attempt, a key that holds the wanted value has got it from that attempt.
-      this.counts[isRetry ? 'restored' : 'unchanged'] += sizeOf(group) - differences.length;
-    };
-    if (isDryRun)
-      for (const { entry, wanted } of differences)
-        await onKey({ keyspace, key: entry.key, action: wanted === null ? 'delete' : 'restore' });
-    if (isDryRun || differences.length === 0) return count();
-    const onOutcome = (outcome: Outcome): void => {
-      if (outcome === 'done') count();
-      else
-        this.#failed.push([
-          keyspace,
-          group,
-          { reason: outcome === 'changed' || outcome === 'lost' ? 'written' : outcome },
-        ]);
-    };
-    const unit = await this.#staged(differences, sender);
-    if (typeof unit === 'string') onOutcome(unit);
-    else await sender.add(unit, onOutcome);
   }
 
-  /** Stages the large collections, and returns the unit that changes all keys. */
-  async #staged(differences: readonly Difference[], sender: UnitSender): Promise<Unit | Outcome> {
-    const items: BackupItem[] = [];
-    let bytes = 0;
-    for (const { revision, wanted } of differences) {
-      if (wanted === null) continue;
-      const last = await sender.stage(itemsOf(wanted, revision));
-      if (last === null) return 'lost';
-      if ((bytes += bytesOf(last)) > UNIT.bytes) return 'too_large';
-      items.push(last);
+  /** Writes each group without an obstacle. Resolves to false if some have to be judged again. */
+  async #write(plan: UndoPlan): Promise<boolean> {
+    const writer = new UndoWriter(this.#options.cluster, this.#options.random(), this.#replayedMs);
+    let isWritten = true;
+    for (const verdict of this.#verdicts(plan)) {
+      if ('obstacle' in verdict) continue;
+      this.#mark(verdict.differences, MARK.tried);
+      await writer.write(verdict.differences, (outcome: Outcome, written) => {
+        if (outcome === 'done') this.#mark(written, MARK.done);
+        else isWritten = false;
+        if (outcome === 'apart' || outcome === 'too_large') this.#refused.set(verdict.group.id, { reason: outcome });
+      });
     }
-    const deleted = differences.flatMap(({ entry: { key }, revision, wanted }) =>
-      wanted === null ? { key, revision } : [],
-    );
-    return unitOf({ items, deleted });
+    await writer.finish();
+    return isWritten;
   }
 
-  /** Reports the keys of a group that stays. `common` is the obstacle of those that have none of their own. */
-  async #keep(keyspace: string, group: Group, common: Obstacle): Promise<void> {
-    let kept = 0;
-    for (const { entry, obstacle } of this.#differencesIn(keyspace, group)) {
-      const { author, reason, timeMs } = obstacle ?? common;
-      await this.#options.onKey({ keyspace, key: entry.key, action: 'keep', reason, timeMs, author });
-      kept++;
+  /** Lists what is kept. `others` says what has become of the groups without an obstacle. */
+  async #report(plan: UndoPlan, others: 'listed' | 'counted' | 'written' | 'kept'): Promise<void> {
+    const { onKey } = this.#options;
+    for (const verdict of this.#verdicts(plan)) {
+      const common =
+        'obstacle' in verdict ? verdict.obstacle : others === 'kept' ? ({ reason: 'written' } as const) : null;
+      if (common === null && others === 'written') continue;
+      for (const difference of differencesOf(verdict.group)) {
+        const [{ key, keyspace }, obstacle] = [difference.entry, common && (difference.obstacle ?? common)];
+        this.#mark([difference], obstacle === null ? MARK.done : MARK.kept);
+        this.#counters += Number(obstacle?.reason === 'counter');
+        if (obstacle !== null) await onKey({ keyspace, key, difference, action: 'keep', ...obstacle });
+        else if (others === 'listed')
+          await onKey({ keyspace, key, difference, action: isDeletion(difference) ? 'delete' : 'restore' });
+      }
     }
-    this.counts.kept += kept;
-    this.counts.unchanged += sizeOf(group) - kept;
   }
-}
 
-function isWorthRetrying([, , { reason }]: Retried): boolean {
-  return reason === 'written';
-}
-
-function sizeOf(group: Group): number {
-  let size = 0;
-  for (const _ of group()) size++;
-  return size;
+  #counts(): Pick<Undone, 'deleted' | 'kept' | 'restored' | 'unchanged'> {
+    const counts = { restored: 0, deleted: 0, unchanged: this.#options.ledger.keys, kept: 0 };
+    for (const mark of this.#marks) {
+      const isKept = (mark & MARK.kept) !== 0;
+      const isChanged = (mark & (isKept ? MARK.done : MARK.done | MARK.tried)) !== 0;
+      if (isChanged) counts[(mark & MARK.deletes) !== 0 && !isKept ? 'deleted' : 'restored']++;
+      counts.kept += Number(isKept);
+      counts.unchanged -= Number(mark !== 0);
+    }
+    return counts;
+  }
 }

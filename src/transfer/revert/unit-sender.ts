@@ -11,11 +11,15 @@ const REWIND_UNITS_MAX = 2000;
 const REQUESTS_AT_ONCE = 4;
 
 export function unitOf(parts: Partial<Unit>): Unit {
-  return { items: [], deleted: [], moves: [], ...parts };
+  return { items: [], deleted: [], moves: [], patches: [], additions: [], ...parts };
 }
 
-function bytesOfUnit({ deleted, items }: Unit): number {
-  return items.reduce((sum, item) => sum + bytesOf(item), 0) + deleted.reduce((sum, { key }) => sum + key.length, 0);
+function bytesOfUnit({ additions, deleted, items, patches }: Unit): number {
+  let bytes = items.reduce((sum, item) => sum + bytesOf(item), 0);
+  for (const { key } of [...deleted, ...patches]) bytes += key.length;
+  for (const { key, name } of additions) bytes += key.length + name.length;
+  for (const part of patches.flatMap(({ elements }) => elements.flat())) bytes += part?.length ?? 0;
+  return bytes;
 }
 
 function halvesOf<Item>(items: readonly Item[]): readonly (readonly Item[])[] {
@@ -30,7 +34,7 @@ function encoded(elements: readonly Element[]): Uint8Array {
   return builder.take();
 }
 
-/** Units may take effect in any order, so no two of them may have the same key. */
+/** Units may take effect in any order, so no two of them may have the same key or element. */
 export class UnitSender {
   readonly #cluster: Pick<RevertTarget, 'write'>;
   readonly #keyspace: string;

@@ -122,13 +122,22 @@ export const ARCHIVE_ROUTES: readonly RouteSpec[] = [
         libraries_revision: part.COUNT,
         rewind: part.maybe({ type: 'object' }),
         hurry_until_ms: part.COUNT,
+        feature_level: part.COUNT,
       }),
     }),
     handle: (exchange) =>
       exchange.later(localSource(exchange.router).catalog(), ({ cluster, drops, settings, ...catalog }) => {
-        const { completeMs, historyId, hurryUntilMs = 0, librariesRevision, rewind } = catalog;
+        const { completeMs, featureLevel = 0, historyId, hurryUntilMs = 0, librariesRevision, rewind } = catalog;
         const facts = { history_id: historyId, complete_ms: completeMs, libraries_revision: librariesRevision };
-        exchange.json(200, { cluster, settings, drops, ...facts, rewind, hurry_until_ms: hurryUntilMs });
+        exchange.json(200, {
+          cluster,
+          settings,
+          drops,
+          ...facts,
+          rewind,
+          hurry_until_ms: hurryUntilMs,
+          feature_level: featureLevel,
+        });
       }),
   }),
   route('GET', '/admin/archive/libraries', {

@@ -179,6 +179,7 @@ async function catalogOf(response: IncomingMessage): Promise<Catalog> {
     drops: body.drops,
     rewind: body.rewind,
     hurryUntilMs: Number(body['hurry_until_ms'] ?? 0),
+    featureLevel: Number(body['feature_level'] ?? 0),
     librariesRevision: Number(body['libraries_revision']),
   };
 }

@@ -80,7 +80,11 @@ export class Archived {
   }
 
   /** Runs commands in `likes` through a replica, as the client `name`. */
-  async ask(replica: string, name: string, ...commands: readonly string[]): Promise<readonly string[]> {
+  async ask(
+    replica: string,
+    name: string,
+    ...commands: readonly (string | readonly string[])[]
+  ): Promise<readonly string[]> {
     const socket = connectTo(this.cluster.node(replica));
     const replies: string[] = [];
     socket.send(`CLIENT SETNAME ${name}`, 'SELECT likes', ...commands);

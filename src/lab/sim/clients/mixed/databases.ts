@@ -157,7 +157,7 @@ export class DatabasesClient implements MixedClient {
       ({ served }) =>
         served?.takesClients === true &&
         [...served.members.values()].some(
-          ({ reader }) => 'unsettledRecords' in reader && (reader.unsettledRecords?.(1).length ?? 0) > 0,
+          ({ reader }) => 'unsettledRecords' in reader && reader.unsettledRecords?.(1).some(([name]) => !name.startsWith(PRIVATE.once)) === true,
         ),
     );
   }

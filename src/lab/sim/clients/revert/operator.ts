@@ -61,7 +61,14 @@ export class Operator {
       races ??= Promise.all(deploys.filter(() => chance(prng, 0.6)).map((deploy) => deploy.race()));
       if (chance(prng, 0.7)) await races;
     };
-    const selection = { sinceMs, keyspaces: KEYSPACES, prefix: '', by: [name] };
+    const selection = {
+      sinceMs,
+      keyspaces: KEYSPACES,
+      prefix: '',
+      by: [name],
+      isPartial: true,
+      invertsIncrements: false,
+    };
     const attempt = async (process: CommandProcess): Promise<ReadonlyMap<string, string> | null> => {
       const kept = new Map<string, string>();
       const onKey = (key: KeyAction): undefined => void (key.action === 'keep' && kept.set(key.key, key.reason));
