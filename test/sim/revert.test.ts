@@ -16,7 +16,14 @@ for (const engine of IS_LONG ? (['raft', 'semisync'] as const) : (['raft'] as co
     );
     t.strictSame(violation, null);
     t.ok(statistics.revert.pipelinesPaused > 0, `pipelinesPaused: ${statistics.revert.pipelinesPaused}`);
-    for (const name of ['undos', 'keysUndone', 'rewinds', 'lanesCompared', 'requestsRefused'] as const)
+    for (const name of [
+      'undos',
+      'keysUndone',
+      'elementsUndone',
+      'rewinds',
+      'lanesCompared',
+      'requestsRefused',
+    ] as const)
       t.ok(statistics.revert[name] > 0, `${name}: ${statistics.revert[name]}`);
   });
 }

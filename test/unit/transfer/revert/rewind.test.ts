@@ -151,7 +151,11 @@ for (const way of ['rewind', 'undo'] as const) {
     const command = new DistantCommand(archived);
     command.elementsMax = 100;
     if (way === 'rewind') await command.rewind(atMs);
-    else await undo({ sinceMs: atMs, keyspaces: KEYSPACES, prefix: '', by: [] }, await command.open());
+    else
+      await undo(
+        { sinceMs: atMs, keyspaces: KEYSPACES, prefix: '', by: [], isPartial: false, invertsIncrements: false },
+        await command.open(),
+      );
     t.strictSame(await archived.ask('n1', 'app', ...reads), past);
   });
 }

@@ -70,44 +70,39 @@ function note(
   }
 }
 
-  t.test(
-    `a partial undo restores every element that nobody else has written, and lists the others`,
-    async (t) => {
-      const [site, prng] = [await UndoSite.start(t), createPrng(FIRST_SEED)];
-      const totals = { restored: 0, inverted: 0, kept: 0 };
-      for (let round = effort(4, 60); round > 0; round--) {
-        const [prefix, entries, traced] = [`${round}:`, { last: 0 }, new Map<string, Traced>()];
-        const invertsIncrements = round % 2 === 0;
-        await site.good(...Array.from({ length: prng.between(0, 80) }, () => draw(prng, prefix, false, entries).line));
-        await site.begin();
-        let cells: Cells = await site.cells(prefix);
-        for (let left = 50; left > 0; left--) {
-          const isBad = prng.between(0, 1) === 0;
-          const drawn = draw(prng, prefix, isBad, entries);
-          // The leader runs a transaction, and may log its records instead of its command.
-          await site[isBad ? 'bad' : 'good'](
-            ...(prng.between(0, 2) === 0 ? ['MULTI', drawn.line, 'EXEC'] : [drawn.line]),
-          );
-          const after = await site.cells(prefix);
-          note(traced, isBad, drawn, cells, after);
-          cells = after;
-        }
-        const [expected, kept] = [{ ...cells }, [] as string[]];
-        for (const [cell, { amount, former, state }] of traced) {
-          if (state === 'settled' || (state === 'counter' ? amount === 0 : former === cells[cell])) continue;
-          const isInverted = state === 'counter' && invertsIncrements;
-          totals[state === 'selected' ? 'restored' : isInverted ? 'inverted' : 'kept']++;
-          if (isInverted) expected[cell] = String(Number(cells[cell]) - amount);
-          else if (state !== 'selected') kept.push(`${cell.slice(0, cell.indexOf('/'))} ${state}`);
-          else if (former === undefined) delete expected[cell];
-          else expected[cell] = former;
-        }
-        for (const run of ['the undo', 'its repetition']) {
-          const { actions } = await site.undo({ isPartial: true, invertsIncrements });
-          const listed = actions.map((each) => `${each.key} ${each.action === 'keep' ? each.reason : ''}`);
-          t.strictSame([await site.cells(prefix), listed.sort()], [expected, kept.sort()], `round ${round}: ${run}`);
-        }
-      }
-      t.ok(Math.min(totals.restored, totals.kept) > 0, JSON.stringify(totals));
-    },
-  );
+t.test(`a partial undo restores every element that nobody else has written, and lists the others`, async (t) => {
+  const [site, prng] = [await UndoSite.start(t), createPrng(FIRST_SEED)];
+  const totals = { restored: 0, inverted: 0, kept: 0 };
+  for (let round = effort(4, 60); round > 0; round--) {
+    const [prefix, entries, traced] = [`${round}:`, { last: 0 }, new Map<string, Traced>()];
+    const invertsIncrements = round % 2 === 0;
+    await site.good(...Array.from({ length: prng.between(0, 80) }, () => draw(prng, prefix, false, entries).line));
+    await site.begin();
+    let cells: Cells = await site.cells(prefix);
+    for (let left = 50; left > 0; left--) {
+      const isBad = prng.between(0, 1) === 0;
+      const drawn = draw(prng, prefix, isBad, entries);
+      // The leader runs a transaction, and may log its records instead of its command.
+      await site[isBad ? 'bad' : 'good'](...(prng.between(0, 2) === 0 ? ['MULTI', drawn.line, 'EXEC'] : [drawn.line]));
+      const after = await site.cells(prefix);
+      note(traced, isBad, drawn, cells, after);
+      cells = after;
+    }
+    const [expected, kept] = [{ ...cells }, [] as string[]];
+    for (const [cell, { amount, former, state }] of traced) {
+      if (state === 'settled' || (state === 'counter' ? amount === 0 : former === cells[cell])) continue;
+      const isInverted = state === 'counter' && invertsIncrements;
+      totals[state === 'selected' ? 'restored' : isInverted ? 'inverted' : 'kept']++;
+      if (isInverted) expected[cell] = String(Number(cells[cell]) - amount);
+      else if (state !== 'selected') kept.push(`${cell.slice(0, cell.indexOf('/'))} ${state}`);
+      else if (former === undefined) delete expected[cell];
+      else expected[cell] = former;
+    }
+    for (const run of ['the undo', 'its repetition']) {
+      const { actions } = await site.undo({ isPartial: true, invertsIncrements });
+      const listed = actions.map((each) => `${each.key} ${each.action === 'keep' ? each.reason : ''}`);
+      t.strictSame([await site.cells(prefix), listed.sort()], [expected, kept.sort()], `round ${round}: ${run}`);
+    }
+  }
+  t.ok(Math.min(totals.restored, totals.kept) > 0, JSON.stringify(totals));
+});

@@ -27,7 +27,12 @@ t.test('a forum gets its purged topics back, and keeps its later posts', async (
   ];
   const post = (count = 1): Promise<unknown> => good(...range(count).flatMap(() => postOf(++lastId)));
   // The indexes are too large to be packed.
-  await good(`ZADD topics ${range(400, 1000).map((id) => `${id} ${id}`).join(' ')}`, `SADD cid:1:tids ${range(400, 1000).join(' ')}`);
+  await good(
+    `ZADD topics ${range(400, 1000)
+      .map((id) => `${id} ${id}`)
+      .join(' ')}`,
+    `SADD cid:1:tids ${range(400, 1000).join(' ')}`,
+  );
   await post(20);
   const before = await site.cells();
   await site.begin();

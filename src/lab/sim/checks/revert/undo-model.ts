@@ -12,12 +12,27 @@ interface Selected {
   group: ReadonlySet<string>;
 }
 
-/** What an undo must do to some keys of one hash tag, as docs/undo.md states it. It knows only the clients' writes, in their order. */
+/** The numbers of keys or elements that were undone and kept. */
+export interface UndoCounts {
+  readonly undone: number;
+  readonly kept: number;
+}
+
+/** What an undo must do to some keys of one hash tag, or to elements, which count as keys here, as docs/undo.md states it. It knows only the clients' writes, in their order. */
 export class UndoModel {
   readonly #present = new Map<string, Text>();
   readonly #selected = new Map<string, Selected>();
   /** The writes of another author that race with the undo, one for each key. */
   readonly #racing = new Map<string, Text>();
+
+  get keys(): Iterable<string> {
+    return this.#present.keys();
+  }
+
+  /** True if a write that has preceded the undo is in its way. */
+  get hasConflicts(): boolean {
+    return [...this.#selected].some(([key, { isWritten }]) => isWritten && this.#differing(new Set([key])).length > 0);
+  }
 
   has(key: string): boolean {
     return this.#present.get(key) !== undefined;
@@ -30,10 +45,18 @@ export class UndoModel {
     for (const key of keys) {
       const known = this.#selected.get(key);
       if (isSelected) this.#selected.set(key, known ?? { former: this.#present.get(key), isWritten: false, group });
+      else if (known?.isWritten === false && known.former === texts.get(key)) this.#settle(key);
       else if (known !== undefined) known.isWritten = true;
       this.#present.set(key, texts.get(key));
     }
     for (const [key, selected] of this.#selected) if (isSelected && group.has(key)) selected.group = group;
+  }
+
+  /** A key that has its former value again needs no undo, whatever is written later. */
+  #settle(key: string): void {
+    this.#selected.delete(key);
+    for (const selected of this.#selected.values())
+      selected.group = new Set([...selected.group].filter((each) => each !== key));
   }
 
   races(key: string, text: Text): void {
@@ -64,9 +87,9 @@ export class UndoModel {
 
   /**
    * Throws Violation unless the keys are right after the undo and all racing writes. `kept` has the reason for each key that
-   * the command has listed. Returns the numbers of keys that were undone and kept.
+   * the command has listed.
    */
-  checkAfter(values: Values, kept: ReadonlyMap<string, string>): { readonly undone: number; readonly kept: number } {
+  checkAfter(values: Values, kept: ReadonlyMap<string, string>): UndoCounts {
     this.checkMeanwhile(values);
     for (const [key, text] of this.#racing) {
       if (values.get(key) === text) continue;

@@ -1,6 +1,7 @@
 import { pauseMoves } from '../../../../api/resp/across/move-pause.js';
 import { KvorumError } from '../../../../base/errors/error.js';
 import { isError } from '../../../../commands/replies.js';
+import { PRIVATE } from '../../../../kv/private-records.js';
 import { DatabaseCheck, type KeyMove } from '../../checks/mixed/databases.js';
 import { chance, pick } from '../../plan/random.js';
 import { partsOf } from '../collection-calls.js';
@@ -157,7 +158,9 @@ export class DatabasesClient implements MixedClient {
       ({ served }) =>
         served?.takesClients === true &&
         [...served.members.values()].some(
-          ({ reader }) => 'unsettledRecords' in reader && reader.unsettledRecords?.(1).some(([name]) => !name.startsWith(PRIVATE.once)) === true,
+          ({ reader }) =>
+            'unsettledRecords' in reader &&
+            reader.unsettledRecords?.(1).some(([name]) => !name.startsWith(PRIVATE.once)) === true,
         ),
     );
   }

@@ -50,6 +50,8 @@ export interface CommandOptions {
 /** One run of `kvorum undo` or `restore --rewind`: the cluster, the bucket and the temporary stores as that process reaches them. */
 export class CommandProcess implements RevertTarget {
   isDead = false;
+  /** True once the command has begun to write keys. */
+  hasWritten = false;
   /** Resolves when the fault strikes. */
   readonly struck: Promise<'struck'>;
   readonly #options: CommandOptions;
@@ -70,14 +72,19 @@ export class CommandProcess implements RevertTarget {
   hurry: RevertTarget['hurry'] = () => this.#call(null, hurryArchivers);
   rewind: RevertTarget['rewind'] = (step) => this.#call(step.step, (router) => stepRewind(router, step));
 
-  write: RevertTarget['write'] = (name, units, mode) => {
+  write: RevertTarget['write'] = async (name, units, mode) => {
     const body = encodeUnits(units).slice();
-    return this.#call('keys', async (router) => {
-      systemFor(router);
-      const keyspace = router.keyspace(name);
-      if (keyspace === undefined) throw new KvorumError('not_member');
-      return await new RevertWrites(router, keyspace, mode, AUTHOR).run(decodeUnits(body));
-    });
+    this.hasWritten = true;
+    const send = (): ReturnType<RevertTarget['write']> =>
+      this.#call('keys', async (router) => {
+        systemFor(router);
+        const keyspace = router.keyspace(name);
+        if (keyspace === undefined) throw new KvorumError('not_member');
+        return await new RevertWrites(router, keyspace, mode, AUTHOR).run(decodeUnits(body));
+      });
+    // A request whose answer was lost is sent again, and an addition is not idempotent by itself.
+    if (units.some(({ additions }) => additions.length > 0) && chance(this.#options.prng, 0.5)) await send();
+    return await send();
   };
 
   /** Opens the archive, and returns the options of both commands. */

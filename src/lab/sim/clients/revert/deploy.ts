@@ -1,27 +1,28 @@
-import { authorOf } from '../../../../base/author.js';
-import type { Revision } from '../../../../base/brand.js';
 import type { Prng } from '../../../../base/prng.js';
-import type { Command, CommandResult } from '../../../../kv/types.js';
-import type { LaneState } from '../../checks/revert/lane.js';
-import { UndoModel } from '../../checks/revert/undo-model.js';
-import { collectionText } from '../../checks/revert/values.js';
-import { REVERTED_KEYSPACE } from '../../plan/mixed-clients.js';
+import type { Command } from '../../../../kv/types.js';
+import { UndoModel, type UndoCounts } from '../../checks/revert/undo-model.js';
+import { collectionText, type Values } from '../../checks/revert/values.js';
 import { shuffled } from '../../plan/nemesis/stage.js';
 import { chance, pick } from '../../plan/random.js';
-import { Violation } from '../../world/types.js';
-import { checkSucceeded, COLLECTION_CALLS, COLLECTION_TYPES, padded, type Words } from '../collection-calls.js';
-import { commandOf, putOf } from '../mixed/client.js';
+import { COLLECTION_CALLS, COLLECTION_TYPES, padded, type Words } from '../collection-calls.js';
+import { putOf } from '../mixed/client.js';
 import type { Cluster } from '../mixed/cluster.js';
+import { FencedWriter, GOOD } from './fenced-writer.js';
 
 const NAMES = ['a', 'b', 'c', 'd', 'e'];
-const GOOD = 'good';
-const PAUSE_MS = 20;
-/** Runs its arguments as commands, each of which begins with the number of its words. */
-const SCRIPT = `local at = 1
-while at < #ARGV do
-  redis.call(unpack(ARGV, at + 1, at + ARGV[at]))
-  at = at + ARGV[at] + 1
-end`;
+
+/** The writes of a bad client and a good application to some keys of one hash tag, with the model of their undo. */
+export interface Mistake {
+  readonly tag: string;
+  readonly writer: FencedWriter;
+  readonly model: Pick<UndoModel, 'hasConflicts'>;
+  run(): Promise<void>;
+  /** Lets the good application write while the undo runs. */
+  race(): Promise<void>;
+  /** See UndoModel. Both throw Violation. */
+  checkMeanwhile(values: Values): void;
+  checkAfter(values: Values, kept: ReadonlyMap<string, string>): UndoCounts;
+}
 
 interface Change {
   readonly key: string;
@@ -30,26 +31,21 @@ interface Change {
   readonly calls: readonly Words[];
 }
 
-/**
- * A bad deploy and a good application, which write some new keys of one hash tag by turns. Each write is repeated until it is
- * acknowledged, and a guard on another key keeps its earlier attempts from arriving later. So the model knows their order.
- */
-export class Deploy {
+/** A bad deploy and a good application, which replace whole keys by turns. */
+export class Deploy implements Mistake {
   readonly model = new UndoModel();
   readonly tag: string;
-  readonly #cluster: Cluster;
+  readonly writer: FencedWriter;
   readonly #prng: Prng;
   readonly #name: string;
   readonly #keys: readonly string[];
-  /** The revision of the guarded key; null after an unknown outcome. */
-  #fence: Revision | null = null;
   #values = 0;
 
   /** `name` is that of the deploy's client. */
   constructor(cluster: Cluster, prng: Prng, tag: string, name: string) {
-    this.#cluster = cluster;
     this.#prng = prng;
     this.tag = tag;
+    this.writer = new FencedWriter(cluster, prng, `${tag}${name}:fence`);
     this.#name = name;
     this.#keys = NAMES.map((each) => `${tag}${name}:${each}`);
   }
@@ -60,27 +56,23 @@ export class Deploy {
     for (const [at, isBad] of [false, true, ...later].entries()) {
       const keys = shuffled(prng, this.#keys).slice(0, at === 0 ? 3 : isBad ? pick(prng, [1, 2, 2]) : 1);
       const changes = keys.map((key) => this.#change(key));
-      await this.#write(isBad ? this.#name : GOOD, changes);
+      await this.writer.write(isBad ? this.#name : GOOD, this.#commandOf(changes));
       this.model.wrote(new Map(changes.map(({ key, text }) => [key, text])), isBad);
     }
   }
 
-  /** Lets the good application write one key while the undo runs. */
   async race(): Promise<void> {
     const change = this.#change(pick(this.#prng, this.#keys));
     this.model.races(change.key, change.text);
-    await this.#write(GOOD, [change]);
-    this.#cluster.statistics.revert.racingWrites++;
+    await this.writer.write(GOOD, this.#commandOf([change]));
   }
 
-  /** Whether the shop has flushed the keyspace since the first write, which the model does not know. */
-  wasFlushed(states: readonly LaneState[]): boolean {
-    const hasFence = states.map(({ values }) => values.has(this.#fenceKey));
-    return hasFence.includes(false, hasFence.indexOf(true));
+  checkMeanwhile(values: Values): void {
+    this.model.checkMeanwhile(values);
   }
 
-  get #fenceKey(): string {
-    return `${this.tag}${this.#name}:fence`;
+  checkAfter(values: Values, kept: ReadonlyMap<string, string>): UndoCounts {
+    return this.model.checkAfter(values, kept);
   }
 
   #change(key: string): Change {
@@ -90,7 +82,8 @@ export class Deploy {
     if (chance(prng, 0.7)) return { key, text: value, calls: [['set', key, value]] };
     const type = pick(prng, COLLECTION_TYPES);
     const elements = ['x', 'y', 'z'].map((name) => padded(value + name, pick(prng, [0, 0, 900])));
-    const calls = [['del', key], ...COLLECTION_CALLS[type].add(key, elements)];
+    // With SET, the transaction replaces the key also if that is absent.
+    const calls = [['set', key, value], ['del', key], ...COLLECTION_CALLS[type].add(key, elements)];
     return { key, text: collectionText(type, elements), calls };
   }
 
@@ -98,37 +91,6 @@ export class Deploy {
     const calls = changes.flatMap((change) => change.calls);
     if (calls.every(([name]) => name === 'set') && chance(this.#prng, 0.4))
       return { operations: changes.map(({ key, text = '' }) => putOf(key, text)) };
-    if (chance(this.#prng, 0.7)) return commandOf(calls);
-    const keys = changes.map(({ key }) => key);
-    const words = calls.flatMap((call) => [String(call.length), ...call]);
-    return commandOf([['eval', SCRIPT, String(keys.length), ...keys, ...words]]);
-  }
-
-  async #write(client: string, changes: readonly Change[]): Promise<void> {
-    const [key, command] = [this.#fenceKey, this.#commandOf(changes)];
-    for (; ; this.#fence = null) {
-      while (this.#fence === null)
-        this.#fence = (await this.#send(GOOD, { operations: [putOf(key, 'x')] }))?.revision ?? null;
-      const guards = [{ key, condition: { kind: 'revision', revision: this.#fence } }] as const;
-      const result = await this.#send(client, { ...command, guards, otherwise: [] });
-      if (result !== null && result.held !== false) return checkSucceeded(result.replies);
-    }
-  }
-
-  /** Resolves to null, after a pause, unless the write is acknowledged. */
-  async #send(client: string, command: Command): Promise<CommandResult | null> {
-    const cluster = this.#cluster;
-    const request = {
-      type: 'write',
-      keyspace: REVERTED_KEYSPACE,
-      command,
-      author: authorOf(null, client, ''),
-    } as const;
-    const answer = await cluster.send(pick(this.#prng, cluster.replicas), request, null, cluster.attemptMs / 3);
-    if (answer.type === 'done') return answer.result;
-    cluster.trace?.(client, `${this.tag}: ${answer.error.code}: ${answer.error.message}`);
-    if (answer.error.code === 'internal') throw new Violation('true-refusal', `${client} gets ${answer.error.message}`);
-    await cluster.sleep(PAUSE_MS);
-    return null;
+    return this.writer.commandOf(calls);
   }
 }

@@ -11,7 +11,8 @@ import { shuffled } from '../../plan/nemesis/stage.js';
 import { chance, pick } from '../../plan/random.js';
 import { Violation } from '../../world/types.js';
 import { CommandProcess, type CommandFault, type CommandOptions, type Request } from './command.js';
-import { Deploy } from './deploy.js';
+import { Deploy, type Mistake } from './deploy.js';
+import { Purge } from './purge.js';
 
 const KEYSPACES = [REVERTED_KEYSPACE];
 const PAUSE_MS = 100;
@@ -48,43 +49,58 @@ export class Operator {
   async undo(): Promise<boolean> {
     const [{ cluster, histories, lanes }, prng] = [this.#options, this.#prng];
     const { revert: statistics } = cluster.statistics;
-    const [name, startMs] = [`deploy${++this.#deploys}`, cluster.nowMs];
-    const tags = shuffled(prng, LANES).slice(0, 3);
-    const deploys = tags.map((tag) => new Deploy(cluster, prng.fork(name + tag), tag, name));
-    await Promise.all(deploys.map((deploy) => deploy.run()));
+    const [name, startMs, invertsIncrements] = [`deploy${++this.#deploys}`, cluster.nowMs, chance(prng, 0.8)];
+    const mistakes: readonly Mistake[] = [
+      ...shuffled(prng, LANES)
+        .slice(0, 3)
+        .map((tag) => new Deploy(cluster, prng.fork(name + tag), tag, name)),
+      ...shuffled(prng, LANES)
+        .slice(0, 2)
+        .map((tag) => new Purge(cluster, prng.fork(tag + name), tag, name, invertsIncrements)),
+    ];
+    await Promise.all(mistakes.map((mistake) => mistake.run()));
     const sinceMs = Math.floor(histories.earliestSince(startMs)) - ROUNDING_MS - 1;
     if (!(await this.#awaitPassed(histories.latestOf(REVERTED_KEYSPACE) + ROUNDING_MS))) return false;
-    const firsts = tags.map((tag) => lanes.of(tag).states.length - 1);
+    const firsts = mistakes.map(({ tag }) => lanes.of(tag).states.length - 1);
+    const conflicting = mistakes.filter(({ model }) => model.hasConflicts);
     let races: Promise<unknown> | undefined;
-    // Only the revisions can tell the command of a write that is later than its replay.
+    // Only the conditions of its writes can tell the command of a write that is later than its replay.
     const race = async (): Promise<void> => {
-      races ??= Promise.all(deploys.filter(() => chance(prng, 0.6)).map((deploy) => deploy.race()));
+      races ??= Promise.all(
+        mistakes.filter(() => chance(prng, 0.6)).map((mistake) => mistake.race().then(() => statistics.racingWrites++)),
+      );
       if (chance(prng, 0.7)) await races;
     };
-    const selection = {
-      sinceMs,
-      keyspaces: KEYSPACES,
-      prefix: '',
-      by: [name],
-      isPartial: true,
-      invertsIncrements: false,
-    };
+    const request = { sinceMs, keyspaces: KEYSPACES, prefix: '', by: [name], invertsIncrements };
+    let hasWrittenUnasked = false as boolean;
     const attempt = async (process: CommandProcess): Promise<ReadonlyMap<string, string> | null> => {
       const kept = new Map<string, string>();
       const onKey = (key: KeyAction): undefined => void (key.action === 'keep' && kept.set(key.key, key.reason));
-      return await undo(selection, await process.open(onKey)).then(
-        () => kept,
-        (error: Error) => (isKvorumError(error) && error.code === 'time_not_archived' ? null : Promise.reject(error)),
-      );
+      try {
+        const [isFirst, options] = [races === undefined, await process.open(onKey)];
+        const { isRefused } = await undo({ ...request, isPartial: false }, options);
+        hasWrittenUnasked ||= isFirst && process.hasWritten;
+        if (!isRefused) return kept;
+        if (process.hasWritten) throw new Violation('undo-no-half', 'a refused undo has written');
+        statistics.undosRefused++;
+        kept.clear();
+        await undo({ ...request, isPartial: true }, options);
+        return kept;
+      } catch (error) {
+        if (isKvorumError(error) && error.code === 'time_not_archived') return null;
+        throw error;
+      }
     };
     const kept = await this.#repeat(['keys'], race, attempt);
     await races;
-    for (const [at, deploy] of lanes.hasMissed ? [] : deploys.entries()) {
-      const [{ model }, { last, states }] = [deploy, lanes.of(deploy.tag)];
-      if (deploy.wasFlushed(states)) continue;
-      for (const { values } of states.slice(firsts[at])) model.checkMeanwhile(values);
-      const counts = kept && model.checkAfter(last.values, kept);
-      statistics.keysUndone += counts?.undone ?? 0;
+    for (const [at, mistake] of lanes.hasMissed ? [] : mistakes.entries()) {
+      const { last, states } = lanes.of(mistake.tag);
+      if (mistake.writer.wasFlushed(states)) continue;
+      if (hasWrittenUnasked && conflicting.includes(mistake))
+        throw new Violation('undo-no-half', `an undo has written beside the conflicts of ${mistake.tag}`);
+      for (const { values } of states.slice(firsts[at])) mistake.checkMeanwhile(values);
+      const counts = kept && mistake.checkAfter(last.values, kept);
+      statistics[mistake instanceof Purge ? 'elementsUndone' : 'keysUndone'] += counts?.undone ?? 0;
       statistics.keysKept += counts?.kept ?? 0;
     }
     if (kept !== null) this.#count('undos');

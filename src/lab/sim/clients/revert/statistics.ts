@@ -10,10 +10,13 @@ export function createRevertStatistics() {
     commandsFailed: 0,
     /** The commands that have read the archive through a slow link. */
     distantCommands: 0,
+    /** The undos that have written nothing, since they had conflicts. */
+    undosRefused: 0,
     /** The rewinds that have finished one that had begun to write. */
     takeovers: 0,
-    /** The keys that an undo has taken back or rightly kept, and the writes of another author while it ran. */
+    /** The keys and elements that an undo has taken back or rightly kept, and the writes of another author while it ran. */
     keysUndone: 0,
+    elementsUndone: 0,
     keysKept: 0,
     racingWrites: 0,
     keysRewound: 0,
