@@ -1,5 +1,4 @@
 /** The internal calls with which `kvorum undo` changes single elements and counters (transfer/revert/DESIGN.md). */
-import { Buffer } from 'node:buffer';
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
 import { LIMITS } from '../base/limits.js';
 import {
@@ -17,6 +16,7 @@ import {
   type ElementName,
   type NamedType,
 } from '../kv/collections/named-elements.js';
+import { compareMembers } from '../kv/collections/sorted-set.js';
 import { decimalText, parseDecimal, type Decimal } from '../kv/decimal.js';
 import { DecodeError } from '../kv/decode-error.js';
 import { ELEMENT_UNDO_LEVEL } from '../kv/feature-level.js';
@@ -132,7 +132,7 @@ export function expiryValue(expiresAtMs: number | null | undefined): Uint8Array 
 }
 
 export function isSameValue(one: Uint8Array | null, other: Uint8Array | null): boolean {
-  return one === null || other === null ? one === other : Buffer.compare(one, other) === 0;
+  return one === null || other === null ? one === other : compareMembers(one, other) === 0;
 }
 
 /** An element that has its wanted value already meets its condition, so that a patch can be repeated. */

@@ -18,7 +18,7 @@
  * - 7: a cluster without a system group gets a history id, each epoch of `semisync` gets an id, and leases are renewed silently.
  * - 8: TIME and PUBLISH are calls of their transaction, users can be denied commands, and the cluster can be archived.
  * - 9: large strings are stored in pages, batches name their authors, users have ACL rules, and writes can be undone or rewound.
- * - 10: the formats of 0.11.
+ * - 10: an undo changes single elements and counters, and a key's name makes no lock.
  */
 import { LIMITS } from '../base/limits.js';
 import type { Command } from './types.js';

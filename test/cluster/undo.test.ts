@@ -81,13 +81,65 @@ t.test('undo and archive changes', async (t) => {
     await bad.eval("redis.call('DEL', KEYS[1]); redis.call('APPEND', KEYS[2], '!')", 2, '{b}1', '{b}2');
     await bad.pipeline().set('alone', 'bad').set('ttl', 'bad').ltrim('large', 5, 9).exec();
     await good.pipeline().set('{a}2', 'newer').set('alone', 'newer').exec();
-    const undone = await undo(since, '--by', 'batch');
-    t.strictSame(actionsOf(undone), ['alone keep written', '{a}1 keep transaction', '{a}2 keep written']);
-    t.equal(undone.exit, 2);
+    const conflicts = ['alone keep written', '{a}1 keep transaction', '{a}2 keep written'];
+    const refused = await undo(since, '--by', 'batch');
+    t.strictSame([refused.exit, actionsOf(refused), await good.get('ttl')], [2, conflicts, 'bad']);
+    t.hasStrict(JSON.parse(refused.stdout), { refused: true, restored: 0, deleted: 0, kept: 3 });
+    const undone = await undo(since, '--by', 'batch', '--partial');
+    t.strictSame([undone.exit, actionsOf(undone)], [2, conflicts]);
     const values = await Promise.all(['{a}1', '{a}2', '{b}1', '{b}2', 'alone', 'ttl'].map((key) => good.get(key)));
     t.strictSame(values, ['bad', 'newer', 'old', 'old', 'newer', 'old']);
     t.ok((await good.ttl('ttl')) > 3000);
     t.strictSame(await good.lrange('large', 0, -1), members);
+  });
+
+  await t.test('a forum lists its purged topics again, while users go on posting', async (t) => {
+    const moderator = site.redis(t, 1, { connectionName: 'moderator' });
+    const post = async (): Promise<void> => {
+      const id = await good.hincrby('global', 'nextTid', 1);
+      await good.hset(`topic:${id}`, 'title', `topic ${id}`);
+      await Promise.all([
+        good.zadd('topics:recent', id, id),
+        good.sadd('cid:1:tids', id),
+        good.hincrby('global', 'topicCount', 1),
+      ]);
+    };
+    for (let n = 0; n < 20; n++) await post();
+    const since = await site.moment();
+    for (const id of [3, 4, 5, 6, 7, 8]) {
+      await moderator.pipeline().del(`topic:${id}`).zrem('topics:recent', id).srem('cid:1:tids', id).exec();
+      await moderator.hincrby('global', 'topicCount', -1);
+    }
+    await post();
+    const ended = new AbortController();
+    const posting = (async () => {
+      while (!ended.signal.aborted) await post();
+    })();
+    const refused = await site.kvorum('undo', target, '--since', since, '--by', 'moderator');
+    t.matchStrict(refused, {
+      exit: 2,
+      stdout:
+        /^keep +default +global +field "topicCount": former "20", present "\d+", selected -6 +\(a counter, changed since, at \S+ by shop\)\n/,
+    });
+    t.equal(await good.exists('topic:3'), 0);
+    const [, advised = ''] = /^ {2}kvorum (undo .*--counters.*)$/m.exec(refused.stdout) ?? [];
+    const undone = await run(advised.split(' '));
+    ended.abort();
+    await posting;
+    t.matchStrict(undone, {
+      exit: 0,
+      stdout: /^24 writes: 9 keys restored, 0 deleted, 0 already as before, 0 kept\n$/,
+    });
+    const { nextTid, topicCount } = await good.hgetall('global');
+    const ids = Array.from({ length: Number(nextTid) }, (_, n) => String(n + 1));
+    t.strictSame(
+      [await good.zrange('topics:recent', '0', '-1'), await good.scard('cid:1:tids'), topicCount],
+      [ids, ids.length, nextTid],
+    );
+    t.strictSame(
+      await Promise.all(ids.map((id) => good.hget(`topic:${id}`, 'title'))),
+      ids.map((id) => `topic ${id}`),
+    );
   });
 
   if (!IS_LONG) return;
@@ -98,7 +150,7 @@ t.test('undo and archive changes', async (t) => {
     const since = await site.moment();
     await site.redis(t, 0, { db: 1, connectionName: 'cleaner' }).flushdb();
     await feed.set('begun', 'again');
-    t.strictSame(actionsOf(await undo(since, '--by', 'cleaner')), ['begun keep written']);
+    t.strictSame(actionsOf(await undo(since, '--by', 'cleaner', '--partial')), ['begun keep written']);
     t.strictSame([await feed.mget('a', 'begun'), await feed.hgetall('h')], [['1', 'again'], { f: '1' }]);
   });
 

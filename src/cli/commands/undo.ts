@@ -90,7 +90,10 @@ async function run(address: string, flags: UndoFlags, command: Command): Promise
 function wordsOf(address: string, request: UndoRequest): readonly string[] {
   const { by, invertsIncrements, isPartial, keyspaces, sinceMs, untilMs = 0 } = request;
   return [
-    ...['undo', address, '--since', utcText(sinceMs), '--until', utcText(untilMs)],
+    'undo',
+    address,
+    `--since=${utcText(sinceMs)}`,
+    `--until=${utcText(untilMs)}`,
     ...by.map((name) => `--by=${name}`),
     ...keyspaces.map((name) => `--keyspace=${name}`),
     ...(invertsIncrements ? ['--counters'] : []),

@@ -43,7 +43,7 @@ function valuesOf(difference: Difference): readonly [former: Shown | null, prese
     const { former, name, present, type } = difference;
     return [former && shownElement(type, name, former), present && shownElement(type, name, present)];
   }
-  const { former, obstacle, present } = difference;
+  const [{ former, obstacle }, present] = [difference, difference.present()];
   const shown = obstacle?.reason === 'no_leader' ? { description: 'unknown' } : former && shownKeyValue(former);
   return [shown, present && shownKeyValue(present)];
 }

@@ -26,7 +26,14 @@ export type Difference = {
   /** Set if others have only added to it, so that the inverse of the trace's amount would undo it. */
   readonly counter: Trace | null;
 } & (
-  | { readonly name: null; readonly former: CopiedKey | null; readonly present: CopiedKey | null }
+  | {
+      readonly name: null;
+      readonly former: CopiedKey | null;
+      /** The revision that the key has, as a client sees it. */
+      readonly revision: number;
+      /** Reads the key again. Thousands of differences wait for their answers, and a value may have megabytes. */
+      readonly present: () => CopiedKey | null;
+    }
   | {
       readonly name: ElementName;
       readonly type: NamedType;
@@ -105,7 +112,17 @@ class PresentKey {
     // A counter may have its former value again by chance. Without a leader, the former value is unknown.
     const isUnchanged =
       counter === null ? !isLeaderless && isSame(former, present, found !== null) : counter.amount === 0n;
-    return isUnchanged ? null : { entry, partition, obstacle, counter, name: null, former, present };
+    if (isUnchanged) return null;
+    return {
+      entry,
+      partition,
+      obstacle,
+      counter,
+      name: null,
+      former,
+      revision: present?.revision ?? 0,
+      present: reader(partition, entry, nowMs),
+    };
   }
 
   element(element: ElementEntry): Difference | null {
@@ -140,6 +157,10 @@ class PresentKey {
     const isUnchanged = judged.counter === null ? isSameValue(former, present) : judged.counter.amount === 0n;
     return isUnchanged ? null : { ...common, ...judged, former, present };
   }
+}
+
+function reader(partition: ReplayedPartition | undefined, { key }: Entry, nowMs: number): () => CopiedKey | null {
+  return () => liveAt(partition?.read(key) ?? null, nowMs);
 }
 
 function hasPassed(expiresAtMs: number, nowMs: number): boolean {

@@ -93,8 +93,10 @@ export class UndoReplay {
     this.#ordinal++;
     if (isInSpan && author === null) this.unnamed += writes.length;
     const isSelected = isInSpan && this.#isSelected(author);
-    if (!(partition instanceof OrderedReplay && twin instanceof OrderedReplay))
-      return isSelected ? void this.#selectLeaderless(place.keyspace, writes, timeMs) : undefined;
+    if (!(partition instanceof OrderedReplay && twin instanceof OrderedReplay)) {
+      if (isSelected) this.#selectLeaderless(place.keyspace, writes, timeMs);
+      return undefined;
+    }
     const step = { partition, twin, author, timeMs };
     // A replica that finishes an abandoned MOVE names no author.
     const move = author === null ? moveIn(first, partition) : null;

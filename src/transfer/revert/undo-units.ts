@@ -119,9 +119,9 @@ export class UndoWriter {
         const { createdUntilMs, former, name, present, type } = difference;
         if (!patches.has(key)) patches.set(key, { key, type, createdUntilMs, elements: [] });
         patches.get(key)?.elements.push([name, present, former]);
-      } else if (difference.former === null) deleted.push({ key, revision: difference.present?.revision ?? 0 });
+      } else if (difference.former === null) deleted.push({ key, revision: difference.revision });
       else {
-        const last = await sender.stage(itemsOf(difference.former, difference.present?.revision ?? 0));
+        const last = await sender.stage(itemsOf(difference.former, difference.revision));
         if (last === null) return 'lost';
         if ((bytes += bytesOf(last)) > UNIT.bytes) return 'too_large';
         items.push(last);

@@ -41,6 +41,13 @@ export interface Result extends Undone {
   readonly actions: readonly KeyAction[];
 }
 
+const lineOf = (kept: KeyAction): string =>
+  kept.action === 'keep'
+    ? [kept.key, differenceText(kept.difference!), `(${kept.reason})`, partsOf(kept.author ?? null).client ?? []]
+        .flat()
+        .join(' ')
+    : kept.action;
+
 export class UndoSite {
   readonly archived: Archived;
   #sinceMs = 0;
@@ -81,7 +88,12 @@ export class UndoSite {
         return around(() => writes.run(decodeUnits(encodeUnits(units).slice())));
       },
     };
-    const [fs, stores, actions] = [new SimulatedFileSystem(), [] as RunStore[], [] as KeyAction[]];
+    const [fs, stores, actions, lines] = [
+      new SimulatedFileSystem(),
+      [] as RunStore[],
+      [] as KeyAction[],
+      [] as string[],
+    ];
     const host = new RunHost({ fs, scheduler: cluster.time.scheduler, jobs: 'none' });
     const newStore = (): RunStore => {
       fs.makeDirSync(`/${stores.length}`);
@@ -97,17 +109,11 @@ export class UndoSite {
         scratch: { newStore, discard: () => Promise.resolve() },
         isDryRun: false,
         random: () => ++this.#loads,
-        onKey: (action) => void actions.push(action),
+        onKey: (action) => void (actions.push(action), lines.push(lineOf(action))),
         warn: () => undefined,
       },
     );
     for (const store of stores) await store.close();
-    const lineOf = (kept: KeyAction): string =>
-      kept.action === 'keep'
-        ? [kept.key, differenceText(kept.difference!), `(${kept.reason})`, partsOf(kept.author ?? null).client ?? []]
-            .flat()
-            .join(' ')
-        : kept.action;
-    return { ...undone, actions, lines: actions.map(lineOf).sort() };
+    return { ...undone, actions, lines: lines.sort() };
   }
 }

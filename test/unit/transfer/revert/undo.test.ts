@@ -22,8 +22,13 @@ t.test('a forum gets its purged topics back, and keeps its later posts', async (
   const postOf = (id: number): string[] => [
     'HINCRBY global nextTid 1',
     `HSET topic:${id} title t${id} uid 7`,
-    ...['MULTI', `ZADD topics ${id} ${id}`, `SADD cid:1:tids ${id}`, 'EXEC'],
-    ...['HINCRBY global topicCount 1', 'ZINCRBY users:postcount 1 7', 'INCR posts'],
+    'MULTI',
+    `ZADD topics ${id} ${id}`,
+    `SADD cid:1:tids ${id}`,
+    'EXEC',
+    'HINCRBY global topicCount 1',
+    'ZINCRBY users:postcount 1 7',
+    'INCR posts',
   ];
   const post = (count = 1): Promise<unknown> => good(...range(count).flatMap(() => postOf(++lastId)));
   // The indexes are too large to be packed.
@@ -156,7 +161,7 @@ t.test('conflicts', async (t) => {
     await good('HSET e:h x 1');
     await site.begin();
     await bad('SET e:string 1', 'HSET e:h x 2');
-    await t.rejects(site.undo({ featureLevel: 9 }), { code: 'unsupported_operation' });
+    await t.rejects(site.undo({ featureLevel: 9 }), { code: /^unsupported_operation$/ });
     t.strictSame(await site.cells('e:'), { 'e:string': '1', 'e:h/x': '2' });
   });
 });

@@ -1,20 +1,38 @@
 import t from 'tap';
 import { createPrng } from '../../../../src/base/prng.js';
+import { encodeValue } from '../../../../src/kv/collections/named-elements.js';
 import { DecodeError } from '../../../../src/kv/decode-error.js';
 import { decodeUnits, encodeUnits } from '../../../../src/transfer/revert/target.js';
 import { UnitSender, unitOf } from '../../../../src/transfer/revert/unit-sender.js';
 import { effort, FIRST_SEED } from '../../../fixtures/effort.js';
 
 const VALUE = { source: Buffer.from('value'), start: 0, end: 5, expiresAtMs: 9 };
+const FIELD = encodeValue([{ kind: 'field', field: Buffer.from('f'), value: Buffer.from('v') }]);
+const ELEMENTS = unitOf({
+  patches: [
+    {
+      key: 'h',
+      type: 'hash',
+      createdUntilMs: 5,
+      elements: [
+        ['mf', null, FIELD],
+        ['mg', FIELD, null],
+      ],
+    },
+  ],
+  additions: [{ key: 'n', type: 'string', name: '', amount: -(10n ** 23n), first: 3, last: 4, absentAtMs: 9 }],
+});
 const ENCODED = encodeUnits([
   unitOf({ items: [{ key: 'k\xff', revision: 7, values: [VALUE] }], deleted: [{ key: 'gone', revision: 2 ** 50 }] }),
   unitOf({ moves: ['move:1'] }),
+  ELEMENTS,
 ]);
 
 t.test('units keep their keys, conditions and values', async (t) => {
-  const [first, second] = decodeUnits(ENCODED);
+  const [first, second, third] = decodeUnits(ENCODED);
   t.hasStrict(first, { items: [{ key: 'k\xff', revision: 7 }], deleted: [{ key: 'gone', revision: 2 ** 50 }] });
   t.strictSame(second, unitOf({ moves: ['move:1'] }));
+  t.strictSame(third, ELEMENTS);
   t.strictSame(encodeUnits(decodeUnits(ENCODED)), ENCODED);
 });
 

@@ -160,7 +160,7 @@ export class DatabasesClient implements MixedClient {
         [...served.members.values()].some(
           ({ reader }) =>
             'unsettledRecords' in reader &&
-            reader.unsettledRecords?.(1).some(([name]) => !name.startsWith(PRIVATE.once)) === true,
+            reader.unsettledRecords?.(1).some(([name]) => !name.startsWith(PRIVATE.once)),
         ),
     );
   }
