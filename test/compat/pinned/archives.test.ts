@@ -2,12 +2,13 @@
 
 import { readFileSync, rmSync } from 'node:fs';
 import { join } from 'node:path';
-import t from 'tap';
+import t, { type Test } from 'tap';
 import type { Overview } from '../../../src/transfer/archive/cluster/overview.js';
 import { run } from '../../cli/program.js';
 import { containing } from '../../fixtures/patterns.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
 import { TestCluster } from '../../cluster/test-cluster.js';
+import { RELEASES } from '../build.js';
 import { unpackArchive } from './archive.js';
 import { contentOf, SETTINGS } from './content.js';
 import type { ArchiveFacts } from './record-archive.js';
@@ -80,14 +81,14 @@ t.test('a missing snapshot is named, and the other keyspaces stay restorable', a
   t.equal((await run(['export', target, '--at', COPIED, '--keyspace', 'likes'])).stdout, `${LIKES.join('\n')}\n`);
 });
 
-t.test('the archive of 0.9 exports and restores what that release did', async (t) => {
+async function exportsAndRestores(t: Test, release: string): Promise<void> {
   const folder = testDirectory(t);
-  unpackArchive('archives/35f55927', folder);
+  unpackArchive(`archives/${release}`, folder);
   const target = join(folder, 'target');
   const { exports, replies } = JSON.parse(readFileSync(join(folder, 'facts.json'), 'utf8')) as ArchiveFacts;
   const verified = await run(['archive', 'verify', target]);
   t.equal(verified.exit, 0, verified.stderr);
-  // That release has served a leaderless keyspace from its last copy, which now has to be asked for by its time.
+  // 0.9 has served a leaderless keyspace from its last copy, which now has to be asked for by its time.
   const { copies } = JSON.parse((await run(['archive', 'show', target, '-o', 'json'])).stdout) as Overview;
   const exported = async (at: string, keyspace: string): Promise<string[]> =>
     (await run(['export', target, '--at', at, '--keyspace', keyspace])).stdout.trimEnd().split('\n');
@@ -110,4 +111,9 @@ t.test('the archive of 0.9 exports and restores what that release did', async (t
   // A restore leaves the cluster's Redis settings alone.
   const isData = (reply: string): boolean => !reply.includes('slowlog-max-len');
   t.strictSame((await contentOf(cluster)).replies.filter(isData), replies.filter(isData));
-});
+}
+
+// The archive has come with 0.9.
+for (const release of RELEASES.slice(RELEASES.indexOf('35f55927'))) {
+  t.test(`${release}: the archive exports and restores what that release did`, (t) => exportsAndRestores(t, release));
+}

@@ -146,6 +146,7 @@ const MESSAGES: Readonly<Record<string, readonly [fields: object, group?: string
     '~health/0',
   ],
   progress: [{ term: 7, asks: false, matched: [300, 2 ** 35] }],
+  numberClaims: [{ claims: [{ name: 'feed', database: 17, claimedAtMs: 2 ** 41 }] }, '~numbers/0'],
 };
 
 function envelopeSamples([title, [fields, group = GROUP]]: [string, (typeof MESSAGES)[string]]): Sample[] {
@@ -336,6 +337,12 @@ const BODY_SAMPLES: readonly Sample[] = [
     ({ forwarded }, write) => forwarded.encodeRequest(write),
     ({ forwarded }, bytes) => forwarded.decodeRequest(bytes),
   ),
+  sample(
+    'ClientWrite of a rewind',
+    { kind: 'write', batch: payload, countsMembers: false, options: { rewindId: 2 ** 41 } } as const,
+    ({ forwarded }, write) => forwarded.encodeRequest(write),
+    ({ forwarded }, bytes) => forwarded.decodeRequest(bytes),
+  ),
   readSample('ClientRead', {
     call: { ...fcall, name: 'fcall_ro', script: { ...script, target: { name: 'run', revision: 0 } } },
   }),
@@ -361,6 +368,17 @@ const BODY_SAMPLES: readonly Sample[] = [
     operations: [{ op: 'renew', key: 'held', revision: 300 as Revision, ttlMs: 9000 }],
     level: 7,
   }),
+  batchSample('Guard of a key that was never written', {
+    operations: [],
+    calls: { list: [read], ...limits, level: 9 },
+    guards: [{ key: 'watched', condition: { kind: 'absent' }, unwrittenFrom: 300 as Revision }],
+  }),
+  sample(
+    'ClientResult with the time of its execution',
+    { kind: 'result', result: { ...result, executedMs: 1.5 } } as const,
+    ({ answers }, answer) => answers.encodeAnswer(answer),
+    ({ answers }, bytes) => answers.decodeAnswer(bytes),
+  ),
   batchSample('Command with a downtime', { operations: [], downtimeMs: 9000, level: 7 }),
   sample(
     'a batch with a lead',

@@ -1,5 +1,5 @@
 /** Records the busy cluster (busy-cluster.ts) with a release's server, client and importer. Needs redis-server 7.4. */
-import { execFileSync, spawn } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
@@ -177,10 +177,17 @@ export async function recordBusyCluster(build: string, scratch: string, out: str
   });
   const admin = connect({ node: cluster.url('n1') });
   const holders = LOCKED.map((keyspace) => ({ keyspace, client: connect({ node: cluster.url('n1'), keyspace }) }));
-  const backup = (...args: string[]): Buffer =>
-    execFileSync(process.execPath, [cli, 'backup', ...args, '--node', cluster.url('n1')], { cwd: out });
+  const backup = (...args: string[]): true => {
+    const words = [cli, 'backup', ...args, '--node', cluster.url('n1')];
+    const { status, stderr } = spawnSync(process.execPath, words, { cwd: out, encoding: 'utf8' });
+    // The backup of a leaderless keyspace reports that it could not ask the killed learner, which has no writes.
+    assert(status === 0 || /that only n4 had.*data_left_out/s.test(stderr), stderr);
+    return true;
+  };
   try {
     await cluster.startAll({ cli });
+    // An import refuses to begin beside keys in databases that are empty in Redis.
+    const nearMs = await interruptImport(cluster, cli, scratch);
     await send(cluster, 'left', MOVED_KEYS.map((key) => `RPUSH ${key} ${key}`).join(';'));
     const locks = await Promise.all(
       holders.map(async ({ client, keyspace }) => {
@@ -195,7 +202,6 @@ export async function recordBusyCluster(build: string, scratch: string, out: str
     await fillCache(cluster, BOUNDED.database, 'old');
     await writeMerged(cluster);
     await interruptReplacement(cluster, cli, admin);
-    const nearMs = await interruptImport(cluster, cli, scratch);
     let kills = 0;
     let privateRecords: readonly string[];
     do {
