@@ -28,7 +28,7 @@ export const SAFEGUARD_MUTANTS: readonly Mutant[] = [
     title: 'a group below feature level 5 marks locks, so that its members diverge',
     rule: 'none',
     test: 'test/unit/kv/locks.test.ts',
-    edits: [edit('state-machine/operations', 'state.marksLocks === true && ', '')],
+    edits: [edit('state-machine/operations', ' || state.marksLocks !== true', '')],
   },
   {
     name: 'copy-from-before-retirement-followed',
