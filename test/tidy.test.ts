@@ -25,8 +25,11 @@ const ENTRY_POINTS = [
   'test/soak/main.ts',
 ];
 
-/** Benchmarks that bench/README.md shows how to start. */
-const benchmarks = readFileSync(join(root, 'bench/README.md'), 'utf8').matchAll(/dist\/(bench\/[\w/-]+)\.js/g);
+/** Benchmarks that the pages of bench/ show how to start. */
+const benchmarks = ['bench/README.md', 'bench/TOOLS.md']
+  .map((page) => readFileSync(join(root, page), 'utf8'))
+  .join()
+  .matchAll(/dist\/(bench\/[\w/-]+)\.js/g);
 const entryPoints = [...ENTRY_POINTS, ...[...benchmarks].map(([, path]) => `${path}.ts`)];
 
 function walk(folder: string): string[] {
