@@ -23,9 +23,8 @@ const optionsIn = (text: string): string[] => text.match(/--[a-z-]+/g) ?? [];
 
 t.test('each program prints a usage with the options that it reads and that its figures use', async (t) => {
   t.ok(PROGRAMS.includes('macro/peers/main') && PROGRAMS.includes('micro/main'));
-  const blocks = [
-    ...readFileSync(join(ROOT, 'bench/README.md'), 'utf8').matchAll(/node dist\/bench\/macro\/(\S+)\.js([^`#\n]*)/g),
-  ];
+  const pages = ['bench/README.md', 'bench/TOOLS.md'].map((page) => readFileSync(join(ROOT, page), 'utf8')).join('\n');
+  const blocks = [...pages.matchAll(/node dist\/bench\/macro\/(\S+)\.js([^`#\n]*)/g)];
   for (const program of PROGRAMS) {
     const { stdout, ...rest } = run(program, '--help');
     t.strictSame(rest, { status: 0, stderr: '' }, program);

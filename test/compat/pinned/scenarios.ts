@@ -208,6 +208,12 @@ function reverts(log: Recorder): void {
   run('rewind.hold b 5; DEL b');
 }
 
+/** One call with several strings, of which one replaces a list and one has expired. */
+function restoredStrings(log: Recorder): void {
+  for (const lines of ['RPUSH a 1; SET b 1', `revert.put a 2 0 b 2 5 c 2 ${START_MS + 60_000}`])
+    log.entry(log.command(callsOf(lines).map(callOf)));
+}
+
 /** Hashes whose sizes differ by one byte, on both sides of the packing bound. */
 function packingBound(log: Recorder): void {
   log.multi(...times(64, (at) => ['HSET', `h${at}`, 'f', 'v'.repeat(4050 + at)]));
@@ -308,6 +314,7 @@ export const SCENARIOS: readonly Scenario[] = [
   { name: 'private records', levels: [5, Infinity], record: privateRecords },
   { name: 'leases', levels: [7, Infinity], record: leases },
   { name: 'undo and rewind', levels: [9, Infinity], record: reverts },
+  { name: 'restored strings', levels: [10, Infinity], record: restoredStrings },
   { name: 'size limits', levels: [1, 2], record: sizeLimits },
   { name: 'the work budget', levels: [1, 2], record: workBudget },
   { name: 'the staging budget', levels: [1, 2], record: stagingBudget },
