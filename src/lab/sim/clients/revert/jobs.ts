@@ -52,9 +52,9 @@ export class Jobs {
     const command: Command = { operations: [{ op: 'increment', key, delta: 1n }], session: { clientId: key, seq: 1 } };
     const request = { type: 'write', keyspace: REVERTED_KEYSPACE, command } as const;
     const answer = await cluster.send(pick(prng, cluster.replicas), request, null, cluster.attemptMs);
-    const result = answer.type === 'done' ? answer.result : null;
-    const isJudged = result !== null || (answer.type === 'failed' && answer.error.code === 'session_rewound');
-    cluster.statistics.revert.abandonedRepeats += Number(wasAbandoned && isJudged);
+    const [result, code] = answer.type === 'done' ? [answer.result, null] : [null, answer.error.code];
+    cluster.statistics.revert.requestsRefused += Number(code === 'rewinding');
+    cluster.statistics.revert.abandonedRepeats += Number(wasAbandoned && (code === null || code === 'session_rewound'));
     if (result === null) return;
     const value = Number(result.operations[0]?.integer);
     if (value !== 1) throw new Violation('job-once', `${key} is ${value} after a repetition with its client id`);
