@@ -111,7 +111,7 @@ export class Operator {
   async rewind(): Promise<void> {
     const [{ beforeRewinding, cluster }, prng] = [this.#options, this.#prng];
     const { revert: statistics } = cluster.statistics;
-    const prefix = chance(prng, 0.2) ? pick(prng, LANES) : '';
+    const prefix = chance(prng, 0.4) ? pick(prng, LANES) : '';
     const attempt = async (process: CommandProcess): Promise<void> => {
       const options = await process.open(() => undefined);
       const { rewind: last } = await process.catalog();

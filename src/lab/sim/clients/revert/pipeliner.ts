@@ -105,8 +105,10 @@ export class Pipeliner {
   async #count(counter: string): Promise<boolean> {
     const { prng } = this.#parts;
     const [log, rewinds] = [`${counter}:log`, this.#rewinds.fromNow()];
-    const steps = Array.from({ length: prng.between(8, 40) }, (_, at): Step => {
-      const mark = ` ${at}`;
+    const [firstMark, length] = [this.#values, prng.between(8, 40)];
+    this.#values += length;
+    const steps = Array.from({ length }, (_, at): Step => {
+      const mark = ` ${firstMark + at}`;
       const marking = [
         [['append', log, mark]],
         [['multi'], ['append', log, mark], ['exec']],
@@ -124,9 +126,11 @@ export class Pipeliner {
     const audit = await (await this.#connect()).call(['multi'], ['incrby', counter, '0'], ['get', log], ['exec']);
     const [total, text] = partsOf(audit.at(-1)).map(shown);
     const [first, ...marks] = (text ?? '').split(' ');
+    const outcome = `${counter} is ${total}, and its log is ${marks.join(' ')}, after the replies ${replies.map(shown).join(', ')}`;
+    if (new Set(marks).size < marks.length) throw new Violation('pipeline-once', outcome);
+    if (marks.some((mark, at) => Number(mark) < Number(marks[at - 1]))) throw new Violation('pipeline-order', outcome);
     // A rewind of these keys may bring back an earlier pipeline, and the shop may have flushed them.
     if (first !== START || rewinds().some(({ prefix }) => prefix === '')) return true;
-    const outcome = `${counter} is ${total}, and its log is ${marks.join(' ')}, after the replies ${replies.map(shown).join(', ')}`;
     const acknowledged = (kind: Step['kind']): readonly number[] =>
       steps.flatMap((step, at) => (step.kind === kind && !isError(replies[at]) ? at : []));
     const counted = acknowledged('count');
@@ -136,7 +140,10 @@ export class Pipeliner {
     );
     const isLagging = this.#parts.cluster.engine === 'semisync';
     const incrementsInOrder = counted.every((at, rank) => replies[at] === rank + 1);
-    if (marks.join() !== acknowledged('mark').join() || !(isLagging ? incrementsInOrder : countsInOrder))
+    if (
+      marks.map((mark) => Number(mark) - firstMark).join() !== acknowledged('mark').join() ||
+      !(isLagging ? incrementsInOrder : countsInOrder)
+    )
       throw new Violation('pipeline-order', outcome);
     return true;
   }
