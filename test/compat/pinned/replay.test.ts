@@ -7,6 +7,7 @@ import { CHUNK_COMMANDS } from '../../../src/commands/chunks.js';
 import { PRIVATE_COMMANDS } from '../../../src/commands/private-calls.js';
 import { isError } from '../../../src/commands/replies.js';
 import { REVERT_COMMANDS } from '../../../src/commands/revert-calls.js';
+import { UNDO_COMMANDS } from '../../../src/commands/undo-calls.js';
 import { CALLS } from '../../../src/commands/table.js';
 import { DirectWrites } from '../../../src/kv/collections/direct-writes.js';
 import { ADMISSION_LEVEL } from '../../../src/kv/feature-level.js';
@@ -50,9 +51,13 @@ t.test('each entry has its recorded outcome; a change needs a new feature level'
 t.test('each command has a record', async (t) => {
   const levels = [...new Set(LOGS.map(({ level }) => level))];
   // PFSELFTEST reads no key, and is slow. No log holds `chunk.merge`: a merge batch carries its effects.
-  const specs = [...CALLS.values(), ...CHUNK_COMMANDS, ...PRIVATE_COMMANDS, ...REVERT_COMMANDS].filter(
-    ({ name }) => name !== 'pfselftest' && name !== 'chunk.merge',
-  );
+  const specs = [
+    ...CALLS.values(),
+    ...CHUNK_COMMANDS,
+    ...PRIVATE_COMMANDS,
+    ...REVERT_COMMANDS,
+    ...UNDO_COMMANDS,
+  ].filter(({ name }) => name !== 'pfselftest' && name !== 'chunk.merge');
   const missing = specs.flatMap(({ level: first, name, writes }) => {
     const recorded = levels.filter((level) => level >= first);
     return (writes && recorded.length === 0 ? [first] : recorded)

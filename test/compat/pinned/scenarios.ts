@@ -1,6 +1,8 @@
 /** The logs that record.ts writes. Each starts from an empty group. */
 import { latin1Slice, latin1ToBytes } from '../../../native-like/bytes/index.js';
 import { assertDefined } from '../../../src/base/assert.js';
+import { ADD, expiryValue, PATCH, patchArguments, type Patch } from '../../../src/commands/undo-calls.js';
+import { encodeValue, entryName, EXPIRY_NAME, type NamedType } from '../../../src/kv/collections/named-elements.js';
 import type { Revision } from '../../../src/base/brand.js';
 import { createPrng } from '../../../src/base/prng.js';
 import type { ReadChunk, ReadPlace } from '../../../src/commands/chunks.js';
@@ -214,6 +216,35 @@ function restoredStrings(log: Recorder): void {
     log.entry(log.command(callsOf(lines).map(callOf)));
 }
 
+/** The patches and additions of an undo, of each type, with conditions that hold and that fail. */
+function undoneElements(log: Recorder): void {
+  const run = (lines: string): unknown => log.entry(log.command(callsOf(lines).map(callOf)));
+  const [x, one] = ['x', '1'].map(latin1ToBytes) as [Uint8Array, Uint8Array];
+  const patch = (key: string, type: NamedType, ...elements: Patch['elements']): unknown =>
+    log.entry(log.command([{ name: PATCH, args: patchArguments({ key, type, createdUntilMs: 0, elements }) }]));
+  const entry = (ms: number): Patch['elements'][number] => {
+    const id = { ms, seq: 0 };
+    return [entryName(id), null, encodeValue([{ kind: 'entry', id, fields: [x, one] }])];
+  };
+  run('HSET h n 1 y 2; ZADD z 1 n; SET n 1; XADD x 5-0 a 1; XADD x 9-0 a 2; XGROUP CREATE x g 0');
+  const field = encodeValue([{ kind: 'field', field: x, value: one, expiresAtMs: START_MS + 60_000 }]);
+  patch('h', 'hash', ['mx', null, field], [EXPIRY_NAME, null, expiryValue(START_MS + 90_000)]);
+  patch('h', 'hash', ['mx', field, null], ['my', field, null]);
+  patch('s', 'set', ['mx', null, encodeValue([{ kind: 'value', value: x }])]);
+  patch('z', 'zset', ['mx', null, encodeValue([{ kind: 'scored', member: x, score: -0 }])]);
+  const group = { kind: 'group', group: x, lastDeliveredId: { ms: 5, seq: 0 }, entriesRead: null } as const;
+  patch('x', 'stream', ...[1, 7, 12].map(entry), ['gx', null, encodeValue([group])]);
+  for (const [key, type, name] of [
+    ['n', 'string', ''],
+    ['h', 'hash', 'mn'],
+    ['z', 'zset', 'mn'],
+  ] as const) {
+    const args = [key, type, name, '-2.5', '1', '2', String(START_MS), `mark{${key}}`].map(latin1ToBytes);
+    for (const _ of times(2, String)) log.entry(log.command([{ name: ADD, args }]));
+  }
+  run('HGETALL h; ZRANGE z 0 -1 WITHSCORES; GET n; XRANGE x - +');
+}
+
 /** Hashes whose sizes differ by one byte, on both sides of the packing bound. */
 function packingBound(log: Recorder): void {
   log.multi(...times(64, (at) => ['HSET', `h${at}`, 'f', 'v'.repeat(4050 + at)]));
@@ -315,6 +346,7 @@ export const SCENARIOS: readonly Scenario[] = [
   { name: 'leases', levels: [7, Infinity], record: leases },
   { name: 'undo and rewind', levels: [9, Infinity], record: reverts },
   { name: 'restored strings', levels: [10, Infinity], record: restoredStrings },
+  { name: 'undone elements', levels: [10, Infinity], record: undoneElements },
   { name: 'size limits', levels: [1, 2], record: sizeLimits },
   { name: 'the work budget', levels: [1, 2], record: workBudget },
   { name: 'the staging budget', levels: [1, 2], record: stagingBudget },

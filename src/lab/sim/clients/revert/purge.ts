@@ -63,7 +63,8 @@ export class Purge implements Mistake {
       false,
       TYPES.flatMap((type) => [0, 1, 2].map((at) => this.#addition(type, at > 0))),
     );
-    for (const isBad of [true, true, chance(prng, 0.5), false]) {
+    await this.#write(true, [this.#set('hash', this.#racedField)]);
+    for (const isBad of [true, chance(prng, 0.7), false]) {
       const types = shuffled(prng, TYPES).slice(0, isBad ? pick(prng, [1, 2, 2]) : 1);
       await this.#write(
         isBad,
@@ -78,11 +79,16 @@ export class Purge implements Mistake {
   }
 
   async race(): Promise<void> {
-    const [prng, fields] = [this.#prng, this.#numbers.get('hash') ?? []];
-    const changes = [this.#set('hash', pick(prng, fields)), this.#addition(pick(prng, TYPES), false)];
+    const prng = this.#prng;
+    const changes = [this.#set('hash', this.#racedField), this.#addition(pick(prng, TYPES), false)];
     for (const { cell, text } of changes) this.model.races(cell, text);
     await this.writer.write(GOOD, this.#commandOf(changes));
     await this.#increment(false);
+  }
+
+  /** A field that the bad client always writes, so that the racing write meets the undo. */
+  get #racedField(): number {
+    return this.#numbers.get('hash')?.[0] ?? 0;
   }
 
   #addition(type: Type, isChanged: boolean): Change {
