@@ -56,7 +56,9 @@ export class Operator {
         .map((tag) => new Deploy(cluster, prng.fork(name + tag), tag, name)),
       ...shuffled(prng, LANES)
         .slice(0, 2)
-        .map((tag) => new Purge(cluster, prng.fork(tag + name), tag, name, invertsIncrements)),
+        .map(
+          (tag, at) => new Purge(cluster, prng.fork(tag + name), tag, name, { invertsIncrements, isPacked: at === 0 }),
+        ),
     ];
     await Promise.all(mistakes.map((mistake) => mistake.run()));
     const sinceMs = Math.floor(histories.earliestSince(startMs)) - ROUNDING_MS - 1;

@@ -30,6 +30,11 @@ interface Change {
   readonly call: Words;
 }
 
+export interface PurgeOptions {
+  readonly invertsIncrements: boolean;
+  readonly isPacked: boolean;
+}
+
 /** A bad client and a good application, which write elements of the same collections by turns, and add to the same counters. */
 export class Purge implements Mistake {
   readonly model = new UndoModel();
@@ -46,14 +51,14 @@ export class Purge implements Mistake {
   readonly #added = { bad: 0, good: 0 };
   #last = 0;
 
-  constructor(cluster: Cluster, prng: Prng, tag: string, name: string, invertsIncrements: boolean) {
+  constructor(cluster: Cluster, prng: Prng, tag: string, name: string, { invertsIncrements, isPacked }: PurgeOptions) {
     this.#prng = prng;
     this.tag = tag;
     this.#name = name;
     this.#prefix = `${tag}${name}:shared:`;
     this.writer = new FencedWriter(cluster, prng, `${this.#prefix}fence`);
     this.#invertsIncrements = invertsIncrements;
-    this.#bytes = pick(prng, [0, 1500]);
+    this.#bytes = isPacked ? 0 : 1500;
   }
 
   async run(): Promise<void> {

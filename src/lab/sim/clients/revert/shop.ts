@@ -19,6 +19,7 @@ const SCRIPT = `redis.call('SET', KEYS[1], ARGV[1]) redis.call('SET', KEYS[2], A
 
 export interface ShopOptions extends ClientParts {
   readonly model: RewindModel;
+  readonly mayFlush: () => boolean;
 }
 
 /** An application that goes on through undos and rewinds, with every kind of write. No value is written twice. */
@@ -109,7 +110,7 @@ export class Shop {
       [['multi'], ['set', key, value], ['set', other, value], ['exec']],
       [['eval', SCRIPT, '2', key, other, value]],
     ];
-    if (cluster.isOrdered && chance(prng, 0.004)) return [['flushdb']];
+    if (cluster.isOrdered && chance(prng, 0.004) && this.#options.mayFlush()) return [['flushdb']];
     return pick(prng, cluster.isOrdered ? [...plain, ...ordered] : plain);
   }
 }

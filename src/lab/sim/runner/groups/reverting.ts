@@ -26,6 +26,8 @@ const REQUEST_DELAY_MS = 80;
 const ENDED_WITHIN_MS = 90_000;
 /** The chance that the keyspace is split beside a rewind, and the longest delay of that. */
 const SPLIT = { chance: 0.3, withinMs: 300 } as const;
+/** The share of undos beside which the shops may flush. No model can judge the keys of such an undo once they have. */
+const FLUSHED_UNDO_CHANCE = 0.15;
 
 /** Undoes and rewinds a keyspace of its own in an archived world, while a shop uses that keyspace. */
 export class Reverting {
@@ -38,6 +40,7 @@ export class Reverting {
   readonly #operator: Operator;
   #hasEnded = false;
   #hasSplit = false;
+  #mayFlush = true;
 
   constructor(parts: ClientsOptions, cluster: Cluster, histories: PartitionHistories, bucket: Bucket) {
     const prng = (this.#prng = createPrng(parts.plan.seed).fork('reverts'));
@@ -51,7 +54,7 @@ export class Reverting {
       prng: prng.fork(name),
     });
     this.#shops = [
-      ...['shop1', 'shop2'].map((name) => new Shop({ ...partsOf(name), model })),
+      ...['shop1', 'shop2'].map((name) => new Shop({ ...partsOf(name), model, mayFlush: () => this.#mayFlush })),
       ...['pipeliner1', 'pipeliner2'].map((name) => new Pipeliner(partsOf(name), this.#rewinds)),
       ...(cluster.isOrdered ? [new Jobs(partsOf('jobs'), lanes)] : []),
     ];
@@ -103,6 +106,7 @@ export class Reverting {
     for (let isUndo = chance(this.#prng, 0.5); ; isUndo = !isUndo) {
       const [lacksUndo, lacksRewind] = [cluster.isOrdered && statistics.undos === 0, statistics.rewinds === 0];
       if (cluster.isDraining && !lacksUndo && !lacksRewind) break;
+      this.#mayFlush = !isUndo || chance(this.#prng, FLUSHED_UNDO_CHANCE);
       if (isUndo && cluster.isOrdered && (lacksUndo || !cluster.isDraining)) await this.#operator.undo();
       if (!isUndo && (lacksRewind || !cluster.isDraining)) await this.#operator.rewind();
       await cluster.sleep(this.#prng.between(1, 10) * POLL_MS);
