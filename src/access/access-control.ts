@@ -23,8 +23,6 @@ const GUESSERS_MAX = 10_000;
 const NAME_LENGTH_MAX = 64;
 /** Validity window of a replica's request signature, which allows for clock skew. */
 const SIGNED_MS_MAX = 300_000;
-/** The longest delay that setTimeout supports. */
-const TIMER_MS_MAX = 2 ** 31 - 1;
 /** The user name of a client that authenticates with a password alone, as in Redis. */
 export const DEFAULT_USER = 'default';
 
@@ -214,8 +212,7 @@ export class AccessControl {
     this.#stopTimer();
     const next = Math.min(...[...valid.values()].map(({ expiresAtMs }) => expiresAtMs ?? Number.POSITIVE_INFINITY));
     if (next === Number.POSITIVE_INFINITY) return;
-    const delayMs = Math.min(next - nowMs + 1, TIMER_MS_MAX);
-    this.#stopTimer = this.#scheduler.after(delayMs, () => {
+    this.#stopTimer = this.#scheduler.after(next - nowMs + 1, () => {
       this.#followTokens([...valid.values()]);
       this.#notify();
     });

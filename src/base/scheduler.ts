@@ -7,7 +7,7 @@ export interface Scheduler {
   nextTurn(task: () => void): void;
   /** Runs `task` about every `intervalMs` until the returned function is called. */
   every(intervalMs: number, task: () => void): () => void;
-  /** Runs `task` once after `delayMs` unless the returned function is called first. */
+  /** Runs `task` once after `delayMs`, which may be of any length, unless the returned function is called first. */
   after(delayMs: number, task: () => void): () => void;
 }
 
@@ -35,6 +35,19 @@ export function withTurnAtOnce(handle: () => void): void {
   for (const task of tasks) turnHold.run(task);
 }
 
+/** Node.js fires a timer with a longer delay at once. */
+const TIMER_MS_MAX = 2 ** 31 - 1;
+
+/** Builds `Scheduler.after` on timers with a bounded delay, of which a longer delay takes several in a row. */
+export function chained(after: Scheduler['after']): Scheduler['after'] {
+  const start: Scheduler['after'] = (delayMs, task) => {
+    if (!(delayMs > TIMER_MS_MAX)) return after(delayMs, task);
+    let cancel = after(TIMER_MS_MAX, () => (cancel = start(delayMs - TIMER_MS_MAX, task)));
+    return () => cancel();
+  };
+  return start;
+}
+
 export const systemScheduler: Scheduler = {
   nextTurn: (task) => {
     if (promptTasks !== null) {
@@ -51,17 +64,17 @@ export const systemScheduler: Scheduler = {
     const timer = setInterval(task, intervalMs);
     return () => clearInterval(timer);
   },
-  after: (delayMs, task) => {
+  after: chained((delayMs, task) => {
     const timer = setTimeout(task, delayMs);
     return () => clearTimeout(timer);
-  },
+  }),
 };
 
 /** A scheduler whose one-shot timers do not keep the process alive. */
 export const backgroundScheduler: Scheduler = {
   ...systemScheduler,
-  after: (delayMs, task) => {
+  after: chained((delayMs, task) => {
     const timer = setTimeout(task, delayMs).unref();
     return () => clearTimeout(timer);
-  },
+  }),
 };

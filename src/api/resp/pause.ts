@@ -4,9 +4,6 @@ import type { PauseMode } from '../../replica/pause-record.js';
 import { writes, type CommandMetadata } from './metadata.js';
 import type { Transaction } from './transaction.js';
 
-/** The longest delay of a Node.js timer. */
-const PAUSE_MS_MAX = 2 ** 31 - 1;
-
 /** A connection whose next command waits for the end of the pause. */
 export interface Postponed {
   readonly transaction: Transaction | null;
@@ -44,7 +41,7 @@ export class Pause {
   /** Starts a pause. A second pause can only extend the first or make it stricter. */
   begin(timeoutMs: number, mode: PauseMode): void {
     const nowMs = this.#clock.monotonicMs();
-    this.#endMs = Math.max(this.#endMs, nowMs + Math.min(timeoutMs, PAUSE_MS_MAX));
+    this.#endMs = Math.max(this.#endMs, nowMs + timeoutMs);
     if (this.#mode !== 'all') this.#mode = mode;
     this.#stopTimer?.();
     this.#stopTimer = this.#scheduler.after(this.#endMs - nowMs, () => this.end());

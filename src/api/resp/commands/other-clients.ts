@@ -1,6 +1,7 @@
 // The subcommands of CLIENT about other connections. Each is parsed into an order for all replicas, or an error line.
 // No two replicas give out the same id (service.ts), so an id that is found needs no answer from the others.
 
+import { isInt64 } from '../../../kv/integer.js';
 import type { ClientFilter } from '../../../replica/client-orders.js';
 import type { Client } from '../client.js';
 import { clientsFitting } from '../obey.js';
@@ -121,13 +122,15 @@ export function planUnblock(client: Client, request: Request): OrderPlan | strin
   };
 }
 
-export function planPause(_client: Client, request: Request): OrderPlan | string {
+export function planPause({ server }: Client, request: Request): OrderPlan | string {
   const timeout = request.integer(2);
   const mode = request.count === 3 ? 'all' : (['write', 'all'] as const).find((word) => request.is(3, word));
   if (request.count > 4) return unknownForm('PAUSE');
   if (mode === undefined) return 'ERR CLIENT PAUSE mode must be WRITE or ALL';
   if (timeout === null) return 'ERR timeout is not an integer or out of range';
   if (timeout < 0n) return 'ERR timeout is negative';
+  // Redis adds the timeout to its clock, and refuses a sum beyond 64 bits.
+  if (!isInt64(timeout + BigInt(Math.floor(server.router.nowMs())))) return 'ERR timeout is out of range';
   return {
     name: 'CLIENT PAUSE',
     order: { kind: 'pause', timeoutMs: Number(timeout), mode },

@@ -15,8 +15,6 @@ import { localConsistency, suppliesOf, supplyCall, type Supply } from '../../rou
 import type { Runtime } from './runtime.js';
 import type { Queued, WaitQueue } from './wait-queue.js';
 
-/** The longest delay of a Node.js timer. */
-const TIMER_MS_MAX = 2 ** 31 - 1;
 /** A bound for the demand of one call that no supply reaches, so that sums of demands stay exact. */
 const DEMAND_MAX = 2 ** 36;
 
@@ -245,11 +243,7 @@ export class BlockedCall implements Queued {
     if (this.#cancelTimer !== null || this.#deadlineMs === Infinity) return;
     const { clock, scheduler } = this.#host.runtime;
     const leftMs = Math.max(0, Math.ceil(this.#deadlineMs - clock.monotonicMs()));
-    this.#cancelTimer = scheduler.after(Math.min(leftMs, TIMER_MS_MAX), () => {
-      if (leftMs <= TIMER_MS_MAX) return this.#onExpired();
-      this.#cancelTimer = null;
-      this.#startTimer();
-    });
+    this.#cancelTimer = scheduler.after(leftMs, () => this.#onExpired());
   }
 
   #onExpired(): void {
