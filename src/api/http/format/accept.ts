@@ -10,9 +10,9 @@ const USUAL: ReadonlyMap<string, Form> = new Map([
 ]);
 
 const OFFERED: Readonly<Record<string, Form>> = {
-  'application/json;charset=utf-8': 'json',
+  'application/json': 'json',
   'application/octet-stream': 'bytes',
-  'text/plain;charset=utf-8': 'text',
+  'text/plain': 'text',
 };
 
 /**
@@ -22,9 +22,11 @@ const OFFERED: Readonly<Record<string, Form>> = {
 export function preferredForm(accept = '*/*'): Form {
   const usual = USUAL.get(accept);
   if (usual !== undefined) return usual;
-  // Negotiator breaks ties by the header's order, and in alphabetical order JSON comes first.
+  // Negotiator breaks ties by the header's order, and in alphabetical order JSON comes first. It would also compare parameters
+  // such as a charset, but a value is sent as it is stored.
   const ranges = accept
     .toLowerCase()
+    .replaceAll(/;(?!\s*q=)(?:"[^"]*"|[^;,])*/g, '')
     .split(',')
     .map((range) => range.trim());
   const type = new Negotiator({ headers: { accept: ranges.sort().join() } }).mediaType(Object.keys(OFFERED));
