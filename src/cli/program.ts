@@ -142,6 +142,8 @@ async function report(error: unknown, program?: Command): Promise<void> {
 /** Runs the command line and sets the exit code. */
 export async function runProgram(argv: readonly string[], commands: Commands): Promise<void> {
   onStreamErrors();
+  // Log rotation sends these. Node.js would open a debugger without a login for the first, and exit for the second.
+  for (const signal of ['SIGUSR1', 'SIGUSR2']) process.on(signal, () => undefined);
   let program: Command | undefined;
   try {
     const args = typedArguments(argv.slice(2));

@@ -127,6 +127,15 @@ t.test('SIGHUP does nothing to a server that nohup has started', async (t) => {
   t.notMatch(server.stderr, /^SIGHUP/m);
 });
 
+t.test('SIGUSR1 opens no debugger, and SIGUSR2 ends nothing', async (t) => {
+  const { file } = await writeTopology(testDirectory(t));
+  const server = await new Server([file, '--memory', '--replica', 'n1']).ready();
+  t.teardown(() => server.kill());
+  for (const signal of ['SIGUSR1', 'SIGUSR2', 'SIGTERM'] as const) server.signal(signal);
+  t.equal(await server.ended(), 0);
+  t.notMatch(server.stderr, /Debugger|inspector/);
+});
+
 t.test('a Ctrl-C that npm passes on as well is one Ctrl-C', async (t) => {
   const { file } = await writeTopology(testDirectory(t));
   const env = { npm_lifecycle_event: 'start' };
