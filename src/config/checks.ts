@@ -9,6 +9,7 @@ import { isRecord, show, valueAt } from './validate.js';
 
 /** Runs all checks that involve more than one option. */
 export function crossCheck(context: CheckContext): void {
+  checkVariables(context);
   checkReplicaIds(context);
   checkLocal(context);
   checkVoters(context);
@@ -19,6 +20,22 @@ export function crossCheck(context: CheckContext): void {
   checkDelays(context);
   checkSession(context);
   checkSupervisor(context);
+}
+
+/** A path may begin with HOME, and `dataDir` has a check of its own (data-dir.ts). */
+const VARIABLE = /(?!^\$\{HOME\}(?:\/|$))\$\{[a-z_]\w*(?::?[-?][^}]*)?\}/i;
+
+/** Nothing replaces a variable, so its name would become the value, and a password would be known to every reader of the file. */
+function checkVariables(context: CheckContext): void {
+  for (const [path, given] of context.values) {
+    if (path === 'dataDir' || ![given.value].flat().some((text) => typeof text === 'string' && VARIABLE.test(text)))
+      continue;
+    const way =
+      path === 'auth.password'
+        ? 'Set KVORUM_AUTH_PASSWORD to the password itself, or use auth.passwordFile, which takes any text'
+        : `Write the value, or let the shell pass it with --set ${path}="$NAME"`;
+    report(context, 'error', given, `${path} has the form \${NAME}, and no variable is replaced. ${way}`);
+  }
 }
 
 function checkReplicaIds(context: CheckContext): void {

@@ -88,3 +88,16 @@ t.test('white space around a password is kept, with a warning', async (t) => {
   t.ok(await isPassword('secret-123 ', user?.password ?? null));
   t.strictSame(events, ['password_with_space']);
 });
+
+t.test('the name of a variable becomes no password, and no other value', async (t) => {
+  for (const password of ['${ADMIN_PASSWORD}', 'prod-${hunter2:-fallback}']) {
+    const message = messageOf(`${HEAD}auth: { password: "${password}" }`);
+    t.matchStrict(message, /auth\.password has the form \$\{NAME\}.*KVORUM_AUTH_PASSWORD.*auth\.passwordFile/);
+    t.notMatch(message, /hunter2/);
+  }
+  t.matchStrict(
+    messageOf(`${HEAD}session: { key: "\${A_LONG_NAME_OF_THE_KEY_OF_ALL_SESSIONS}" }`),
+    /--set session\.key="\$NAME"/,
+  );
+  t.equal(messageOf(`${HEAD}auth: { password: "pa$$word{x}\${}" }`), 'no error');
+});
