@@ -110,7 +110,7 @@ async function socketPair(): Promise<readonly [Socket, Socket]> {
 }
 
 // A signal to the process group drains the replica, whose relayed requests must finish.
-for (const signal of ['SIGHUP', 'SIGINT', 'SIGTERM']) process.on(signal, () => undefined);
+for (const signal of ['SIGHUP', 'SIGINT', 'SIGTERM', 'SIGUSR1', 'SIGUSR2']) process.on(signal, () => undefined);
 process.on('message', (message, handle) => onMessage(message as ToStandIn, handle));
 createInterface(process.stdin)
   .on('line', (line) => onBeat(JSON.parse(line) as Beat))
