@@ -58,7 +58,8 @@ for (const release of RELEASES.slice(RELEASES.indexOf('9e2ce8c4d'))) {
       const { exit, stderr } = await run(['restore', ...source, '--node', cluster.url('n1')], { cwd: folder });
       t.equal(exit, 0, stderr);
       t.strictSame(await dataOf(cluster), facts.data);
-      t.strictSame(await rightsOf(cluster), facts.rights);
+      // ACL LIST has the users in the order of their creation, which a restore does not keep.
+      t.strictSame((await rightsOf(cluster)).map(linesOf), facts.rights.map(linesOf));
     });
   }
 

@@ -167,16 +167,18 @@ export class Pipeliner {
   }
 
   async #send(steps: readonly Step[]): Promise<Sent> {
-    const { cluster } = this.#parts;
+    const { cluster, prng } = this.#parts;
     const { revert: statistics } = cluster.statistics;
     const rewinds = this.#rewinds.fromNow();
     for (let attempt = 1, isDisturbed = false; ; attempt++) {
       const redis = await this.#connect();
       const sentMs = cluster.nowMs;
-      const all = await redis.send(
-        steps.flatMap(({ commands }) => commands),
-        STOCK.timeoutMs,
-      );
+      // A long pipeline reaches the replica in parts, and its client looks at no reply before it has sent them all.
+      const [all, middle] = [[] as Reply[], prng.between(1, steps.length)];
+      for (const part of [steps.slice(0, middle), steps.slice(middle)]) {
+        const commands = part.flatMap((step) => step.commands);
+        if (commands.length > 0) all.push(...(await redis.send(commands, STOCK.timeoutMs)));
+      }
       const errors = all.filter(isError).map(({ error }) => error);
       const isOfRewind = (error: string): boolean => error.includes('being rewound');
       statistics.pipelinesCut += Number(errors.some(isOfRewind) && cluster.nowMs - sentMs < WAIT_MS_MIN);
