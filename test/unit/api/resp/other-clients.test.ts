@@ -1,6 +1,6 @@
 /** CLIENT KILL, LIST, UNBLOCK and PAUSE treat the cluster as one server. */
 import t from 'tap';
-import { VirtualCluster } from '../../../fixtures/virtual-cluster.js';
+import type { VirtualCluster } from '../../../fixtures/virtual-cluster.js';
 import { connectTo, redisOf, startVirtualRedis, type VirtualSocket } from '../../../fixtures/virtual-redis.js';
 
 async function ask(cluster: VirtualCluster, socket: VirtualSocket, ...commands: string[]): Promise<string> {

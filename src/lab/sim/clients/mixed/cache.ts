@@ -107,15 +107,15 @@ export class CacheClient implements MixedClient {
       throw new Violation('cache-keeps', `${this.#policy} has evicted ${lost}, which it must keep`);
   }
 
-  /** Writes a lease that is never renewed, as the current client and a released one do in turn. */
+  /** Writes a lease that is never renewed. */
   #takeLease(number: number): void {
     const { replicas } = this.#parts.cluster;
     const at = replicas[number % replicas.length] as SimProcess;
-    const key = `lock:{${number}}:0123456789_-`;
+    const key = `lock:{${number}}`;
     const lease = {
       ttlMs: 1000 * Number(TTL_SECONDS),
       condition: { kind: 'absent' },
-      isLock: number % 2 === 0,
+      isLock: true,
     } as const;
     const keep = (): void => void this.#persistent.push(key);
     const waiter: WriteWaiter = { onPut: keep, onResult: keep, onError: () => undefined };

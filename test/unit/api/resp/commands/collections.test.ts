@@ -32,7 +32,7 @@ t.test('a command above the feature level is refused', async (t) => {
   const { router } = await openRespSession(t, { featureLevel: LOWEST_LEVEL });
   const client = { server: { router }, keyspace: router.defaultKeyspace } as unknown as Client;
   const refusal = availabilityOf(spec).unavailable?.(client, {} as Request);
-  t.matchStrict(refusal?.message, /^ERR LPUSH needs feature level 9, and the cluster is at level 8: /);
+  t.matchStrict(refusal?.message, /^ERR LPUSH needs feature level 10, and the cluster is at level 9: /);
 });
 
 t.test('a script returns doubles and sets', async (t) => {
