@@ -121,10 +121,10 @@ export class RevertWrites {
     return { ...loadCall({ key, staging, id, replaces: true }, chunk), name: 'revert.load' };
   }
 
-  /** Each run of an undo gives the same increments the same mark. */
+  /** All undos give a counter the same mark. */
   #addCall(addition: Addition): CallRequest {
-    const { first, key, last, name } = addition;
-    const id = hash('sha1', JSON.stringify([key, name, first, last]), 'base64url');
+    const { key, name } = addition;
+    const id = hash('sha1', JSON.stringify([key, name]), 'base64url');
     const tag = slotTagOf(key, this.#router.configOf(this.#keyspace.name)?.hashSeed);
     return requestOf([ADD, ...additionArguments(addition), id + tag]);
   }

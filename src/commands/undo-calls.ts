@@ -58,10 +58,12 @@ export interface Addition {
 }
 
 /**
- * A private record marks an addition as made for this long. An addition whose command has not looked at the archive for as
+ * A private record marks a counter's additions as made for this long. An addition whose command has not looked at the archive for as
  * long is refused, so that it cannot arrive after the mark has gone.
  */
 const MARK_MS = 3_600_000;
+/** More undos than anybody runs on one counter within that time. */
+const MARKED_MAX = 1000;
 const NO_VALUE = new Uint8Array(0);
 const EVENTS = {
   hash: { set: 'hset', removed: 'hdel' },
@@ -197,11 +199,22 @@ function addTo(tx: Transaction, { amount, key, name, type }: Addition): boolean 
   return true;
 }
 
+/** The revisions that an addition has taken back, and the one that its key had before it. */
+type Made = readonly [first: number, last: number, before: number];
+
+/**
+ * The mark lists the counter's latest additions. Another undo may have taken back some of the same increments. That is accounted
+ * for only if the selected writes go on behind its addition, since the command has then seen the addition in the archive.
+ */
 const add: Run = (tx, args) => {
   const [addition, mark] = [additionOf(args), privateKey(PRIVATE.once + stringOf(args.at(-1)))];
-  if (tx.get(mark) !== null) return OK;
-  if (tx.nowMs >= addition.absentAtMs + MARK_MS || !addTo(tx, addition)) return UNMET;
-  tx.put(mark, NO_VALUE, Math.max(tx.nowMs, addition.absentAtMs) + MARK_MS);
+  const [{ absentAtMs, first, key, last }, record] = [addition, tx.get(mark)];
+  const made = record === null ? [] : (JSON.parse(stringOf(valueOf(record))) as readonly Made[]);
+  if (made.some(([from, to]) => from === first && to === last)) return OK;
+  const isOverlapped = made.some(([from, to, before]) => from <= last && first <= to && last <= before);
+  const next = [...made.slice(1 - MARKED_MAX), [first, last, tx.get(key)?.modRevision ?? 0]];
+  if (isOverlapped || tx.nowMs >= absentAtMs + MARK_MS || !addTo(tx, addition)) return UNMET;
+  tx.put(mark, latin1ToBytes(JSON.stringify(next)), Math.max(tx.nowMs, absentAtMs) + MARK_MS);
   return OK;
 };
 

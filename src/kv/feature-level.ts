@@ -29,9 +29,6 @@ export const LOWEST_LEVEL = 9;
 /** The feature level from which the leader executes every command with calls before it is logged. */
 export const ADMISSION_LEVEL = 3;
 
-/** The feature level from which the leader may log what commands have written as change sets (change-set.ts). */
-export const CHANGE_SET_LEVEL = 3;
-
 /** The feature level from which the fields of a hash may expire. */
 export const FIELD_EXPIRY_LEVEL = 3;
 

@@ -128,7 +128,7 @@ t.test('undo and archive changes', async (t) => {
     await posting;
     t.matchStrict(undone, {
       exit: 0,
-      stdout: /^24 writes: 9 keys restored, 0 deleted, 0 already as before, 0 kept\n$/,
+      stdout: /^24 writes: 9 keys restored, 0 deleted, 0 unchanged, 0 kept\n$/,
     });
     const { nextTid, topicCount } = await good.hgetall('global');
     const ids = Array.from({ length: Number(nextTid) }, (_, n) => String(n + 1));

@@ -102,10 +102,7 @@ function wordsOf(address: string, request: UndoRequest): readonly string[] {
 }
 
 function resultText({ deleted, isRefused, kept, restored, unchanged, writes }: Undone, isDryRun: boolean): string {
-  const [run, rest] = [
-    `${isDryRun ? 'dry run of ' : ''}${writes} writes`,
-    `${unchanged} already as before, ${kept} kept`,
-  ];
+  const [run, rest] = [`${isDryRun ? 'dry run of ' : ''}${writes} writes`, `${unchanged} unchanged, ${kept} kept`];
   if (!isRefused) return `${run}: ${restored} keys restored, ${deleted} deleted, ${rest}`;
-  return `${run}: nothing is changed, since ${kept} keys have conflicts. Without them: ${restored} keys to restore, ${deleted} to delete, ${unchanged} already as before`;
+  return `${run}: nothing is changed, since ${kept} keys have conflicts. Without them: ${restored} keys to restore, ${deleted} to delete, ${unchanged} unchanged`;
 }

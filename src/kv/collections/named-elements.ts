@@ -17,7 +17,7 @@ import type { Collection } from './collection.js';
 import { Hash } from './hash.js';
 import { MemberSet } from './set.js';
 import { SortedSet } from './sorted-set.js';
-import { encodeId, ID_BYTES, readId, type StreamId } from './stream-id.js';
+import { compareIds, encodeId, ID_BYTES, plus, readId, type StreamId } from './stream-id.js';
 import { Stream } from './stream.js';
 
 /** The types whose elements have names. Those of a list have only positions. */
@@ -133,7 +133,8 @@ export function writeElements(
     }
     stream.insert(added.filter((element) => element.kind === 'entry'));
     const ofGroups = added.filter((element) => 'group' in element);
-    return addElements(collection, ofGroups, true);
+    addElements(collection, ofGroups, true);
+    return coverGroups(new Stream(collection));
   }
   // The removals come last, because a sorted set that has lost all members can only be stored.
   addElements(collection, added, true);
@@ -143,6 +144,17 @@ export function writeElements(
   else {
     const hash = new Hash(collection, 0);
     hash.batch(() => removed.forEach((field) => hash.delete(field)));
+  }
+}
+
+/** A stream that was created anew has lower counters than its restored groups, whose lag would be negative, and which would miss new entries. */
+function coverGroups(stream: Stream): void {
+  for (const { position } of stream.groups) {
+    const { entriesRead, lastDeliveredId } = position;
+    if (entriesRead === null) continue;
+    const added = plus(entriesRead, stream.countAfter(lastDeliveredId, Infinity));
+    if (added > stream.entriesAdded) stream.entriesAdded = added;
+    if (compareIds(lastDeliveredId, stream.lastId) > 0) stream.lastId = lastDeliveredId;
   }
 }
 

@@ -49,16 +49,14 @@ function namesInRecord(collection: Collection, subKey: SubKey): readonly Element
   return entry === null ? [] : [nameOf('member', entry.member)];
 }
 
-/** Each consumer group with a few figures, of which a delivery, an acknowledgement or XGROUP changes at least one. */
+/** Each consumer group with a few figures, of which a delivery, a claim, an acknowledgement or XGROUP changes at least one. */
 function groupsOf(collection: Collection): ReadonlyMap<ElementName, string> {
   const groups = collection.type === 'stream' ? [...new Stream(collection).groups] : [];
   return new Map(
     groups.map((group) => {
       const { entriesRead, lastDeliveredId: id } = group.position;
-      return [
-        nameOf('group', group.name),
-        [id.ms, id.seq, entriesRead, group.consumerCount, group.pendingCount()].join(),
-      ];
+      const pending = [...group.consumers()].map((consumer) => group.pendingCount(consumer));
+      return [nameOf('group', group.name), [id.ms, id.seq, entriesRead, ...pending].join()];
     }),
   );
 }

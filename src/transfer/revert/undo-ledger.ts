@@ -40,7 +40,7 @@ export interface Obstacle {
 
 /** The history of a key or an element since its first selected write. */
 export interface Trace {
-  /** The revisions of its first and last selected write. */
+  /** The revisions of its first and last selected write. Once it is settled, `last` is that of the settling write. */
   first: number;
   last: number;
   /** Its transactions, as a member of the union-find; 0 if it has none. */

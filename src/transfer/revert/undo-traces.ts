@@ -46,7 +46,7 @@ interface Counted {
   readonly before: Decimal | null;
   readonly after: Decimal | null;
   readonly exists: boolean;
-  /** False if the value had an expiry, and has another or none now. */
+  /** False if the expiry has changed, which no inverse would take back. */
   readonly keepsExpiry: boolean;
 }
 
@@ -143,7 +143,7 @@ export class KeyTracer {
 
   #countedString(): Counted {
     const [before, after] = [this.#before, this.#after];
-    const keepsExpiry = expiryOf(before) === 0 || expiryOf(before) === expiryOf(after);
+    const keepsExpiry = expiryOf(before) === expiryOf(after);
     return { before: numberOfString(before), after: numberOfString(after), exists: after !== null, keepsExpiry };
   }
 
@@ -220,16 +220,18 @@ export class KeyTracer {
   #noteOther(trace: Trace, counted: Counted, named: Named | undefined, isFormer: () => boolean): void {
     const { addition, increment } = named ?? {};
     const isAdded = isIncrement(counted, increment);
+    const settle = (): void => void Object.assign(trace, { isSettled: true, last: this.#step.position });
+    const giveUp = (): void => void Object.assign(trace, { isSettled: false, obstacle: this.#obstacle, amount: null });
     if (trace.isSettled) {
-      // An undo or a rewind may bring the selected value back, which the application does not.
+      // An undo or a rewind may take back the write that has settled the trace, which the application does not.
       const isReverted = !isAdded && Object.values<string | null>(CLIENTS).includes(partsOf(this.#step.author).client);
-      if (isReverted && !isFormer()) Object.assign(trace, { isSettled: false, obstacle: this.#obstacle, amount: null });
+      const isSubtracted = addition !== undefined && addition.first <= trace.last && trace.last <= addition.last;
+      if (isSubtracted || (isReverted && !isFormer())) giveUp();
     } else if (addition !== undefined && addition.first <= trace.last && trace.first <= addition.last) {
       // An earlier undo has taken back these increments, or an unknown part of them.
-      trace.isSettled =
-        addition.first === trace.first && addition.last === trace.last && -addition.amount === trace.amount;
-      if (!trace.isSettled) Object.assign(trace, { obstacle: this.#obstacle, amount: null });
-    } else if (!isAdded && trace.obstacle === null && isFormer()) trace.isSettled = true;
+      if (addition.first === trace.first && addition.last === trace.last && -addition.amount === trace.amount) settle();
+      else giveUp();
+    } else if (!isAdded && trace.obstacle === null && isFormer()) settle();
     else {
       if (trace.obstacle === null || (!isAdded && trace.amount !== null)) trace.obstacle = this.#obstacle;
       if (!isAdded) trace.amount = null;
@@ -273,8 +275,7 @@ export function isInForce(expiry: ElementEntry | null): expiry is ElementEntry {
 
 function countedElement(type: NamedType, before: Uint8Array | null, after: Uint8Array | null): Counted {
   if (type !== 'hash' && type !== 'zset') return NO_COUNTER;
-  const expiresAtMs = expiryOfElement(type, before);
-  const keepsExpiry = expiresAtMs === Infinity || expiresAtMs === expiryOfElement(type, after);
+  const keepsExpiry = expiryOfElement(type, before) === expiryOfElement(type, after);
   return {
     before: numberOfElement(type, before),
     after: numberOfElement(type, after),

@@ -51,7 +51,7 @@ export const REVERT_MUTANTS: readonly Mutant[] = [
     rule: 'none',
     plan,
     by: ['undo-subtracts-once'],
-    edits: [edit('commands/undo-calls', 'tx.get(mark) !== null', 'false')],
+    edits: [edit('commands/undo-calls', 'record === null ? []', 'true ? []')],
   },
   {
     name: 'increments-join-change-sets',

@@ -37,7 +37,7 @@ t.test('a directory of a lower feature level has the lowest one on disk once it 
   older.recordFeatureLevel(3);
   await older.close();
   const storage = await openStorage(wanted);
-  t.equal(storage.featureLevel, 8);
+  t.equal(storage.featureLevel, 9);
   t.hasStrict(identityOf(wanted), { featureLevel: 9 });
   await storage.close();
 });

@@ -2,7 +2,6 @@ import { LEADER_EVENTS_MAX, type StagedTransaction } from '../../../commands/tra
 import type { ByteWriter } from '../../../kv/byte-writer.js';
 import { ChangeSetWriter } from '../../../kv/change-set-writer.js';
 import { writeCommand } from '../../../kv/command-encoder.js';
-import { CHANGE_SET_LEVEL } from '../../../kv/feature-level.js';
 import type { CallRequest, Calls, Command, Item } from '../../../kv/types.js';
 
 /** A change set is logged if it has at most this many times the bytes of the write commands that it replaces. */
@@ -94,7 +93,7 @@ export class Effects {
   /** Adds a command's effects. Returns false if it cannot join a change set: the caller then flushes, and writes it. */
   defer(tx: Staged, limits: Limits): boolean {
     const { level = 0 } = limits;
-    if (!this.#allowsChangeSets || level < CHANGE_SET_LEVEL || tx.clears) return false;
+    if (!this.#allowsChangeSets || tx.clears) return false;
     // A change set releases collections by their keys, and knows no import mode.
     if (tx.privateChanges.length > 0) return false;
     // Members count expired fields as they remove them, and records do not tell those from deleted ones.

@@ -213,6 +213,40 @@ t.test('counters', async (t) => {
       t.strictSame(await site.cells('c:'), { 'c:n': '1' });
     },
   );
+
+  await t.test('a selected expiry makes a counter a plain conflict', async (t) => {
+    await good('SET d:n 100', 'HSET d:h n 100');
+    await site.begin();
+    await bad('EXPIRE d:n 5000', 'HEXPIRE d:h 5000 FIELDS 1 n');
+    await good('INCR d:n', 'HINCRBY d:h n 1');
+    t.matchStrict((await site.undo(inverts)).lines, [
+      /^d:h field "n": former "100", present "101" until \S+ \(written\) good$/,
+      /^d:n former "100", present "101" until \S+ \(written\) good$/,
+    ]);
+  });
+
+  await t.test('two undos at once subtract no increment twice', async (t) => {
+    await site.begin();
+    await bad('INCRBY e:n 10');
+    const untilMs = await site.archived.between();
+    await bad('INCRBY e:n 20');
+    await good('INCR e:n');
+    const { lines } = await site.undo({ ...inverts, untilMs, around: racing(() => site.undo(inverts)) });
+    t.strictSame(
+      [lines, await site.cells('e:')],
+      [['e:n former none, present "1" (written) kvorum-undo'], { 'e:n': '1' }],
+    );
+  });
+
+  await t.test('a counter whose undo was undone is a conflict again', async (t) => {
+    await site.begin();
+    await bad('INCRBY f:n 50');
+    await good('INCR f:n');
+    await site.undo(inverts);
+    await good('INCR f:n');
+    await site.undo({ ...inverts, by: ['kvorum-undo'] });
+    t.strictSame((await site.undo(inverts)).lines, ['f:n former none, present "52" (written) kvorum-undo']);
+  });
 });
 
 t.test('expiries', async (t) => {
@@ -283,6 +317,28 @@ t.test('streams', async (t) => {
     ]);
     t.strictSame(await site.cells('b:'), entries('b:s', [1, 2, 3, 4]));
     t.strictSame(await good('XPENDING b:s mail'), ['*4 :2 1-0 2-0 *1 *2 worker 2']);
+  });
+
+  await t.test('a restored group has its true lag, and a claim is a write to the group', async (t) => {
+    await good(
+      ...added('c:s', range(9, 1)),
+      'XGROUP CREATE c:s mail 0',
+      'XREADGROUP GROUP mail a STREAMS c:s >',
+      'XTRIM c:s MAXLEN 2',
+    );
+    await site.begin();
+    await bad('DEL c:s');
+    await good(...added('c:s', [10]));
+    await site.undo();
+    t.matchStrict(await good('XINFO GROUPS c:s', 'XGROUP CREATECONSUMER c:s mail b'), [
+      /entries-read :9 lag :1$/,
+      /^:1$/,
+    ]);
+    await site.begin();
+    await bad('XCLAIM c:s mail b 0 9-0');
+    await good(...added('c:s', [11]));
+    await site.undo();
+    t.strictSame(await good('XPENDING c:s mail'), ['*4 :9 1-0 9-0 *1 *2 a 9']);
   });
 });
 

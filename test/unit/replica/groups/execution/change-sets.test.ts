@@ -5,7 +5,6 @@ import { ByteWriter } from '../../../../../src/kv/byte-writer.js';
 import type { Command } from '../../../../../src/kv/types.js';
 import { withReceipt } from '../../../../../src/replica/groups/execution/receipt.js';
 import {
-  calls,
   changeSetsIn,
   compareEffects,
   CURRENT,
@@ -15,7 +14,6 @@ import {
   START_MS,
 } from '../../../../fixtures/effects.js';
 import { effort } from '../../../../fixtures/effort.js';
-import { script } from '../../../../fixtures/replica/scripts.js';
 import { batchOf } from '../../../kv/support.js';
 
 t.test('change sets give the states, revisions, changes and events of write commands', async (t) => {
@@ -37,8 +35,6 @@ t.test('write commands are logged where records would be much longer, or cannot 
     [false],
   );
   t.strictSame(logged(multi(['flushdb'], ['incr', 'n']), count), [false, true]);
-  const older = { operations: [], calls: { ...calls(script("redis.call('INCR', 'n')")).calls!, level: 2 } };
-  t.strictSame(logged(older), [false], 'feature level 2');
 });
 
 t.test('a read between two commands sees the first and not the second', async (t) => {
