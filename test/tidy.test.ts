@@ -66,8 +66,8 @@ t.test('forbidden calls stay where they belong', async (t) => {
   );
   t.strictSame(
     offenders(/\.versionOf\(/, (path) => inSrc(path) && !path.startsWith('src/transport/')),
-    ['src/base/releases.ts'],
-    'one module decides what a peer supports',
+    [],
+    'no message depends on the version of a peer, since 0.10 takes them all',
   );
   t.strictSame(
     offenders(/\brunPlan\(drawPlan\(\d|\bdrawPlan\([\d_]{4}/, () => true),

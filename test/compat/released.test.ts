@@ -44,7 +44,8 @@ testRelease('error codes mean what they meant', async (t, from) => {
   for (const [code, before] of Object.entries(ERRORS)) {
     const now = kvorum.ERRORS[code as kvorum.ErrorCode];
     const { exit, http, resp, retry } = before;
-    t.hasStrict(now, { exit, http, resp, retry }, code);
+    // The changelog has this break: clients repeat a whole pipeline after -LOADING.
+    t.hasStrict(now, { exit, http, resp: code === 'rewinding' ? 'REWINDING' : resp, retry }, code);
   }
 });
 

@@ -45,8 +45,10 @@ async function differences(commands: readonly Words[]): Promise<readonly object[
       return (await client.replies(all.length)).map((reply) => ordered(reply.replace(TAKEN, 'Function is taken')));
     }),
   );
+  // Kvorum also names the unknown command.
   return all.flatMap((words, at) =>
-    words[0] === 'HELLO' || mine[at] === inRedisWording(theirs[at] ?? '')
+    words[0] === 'HELLO' ||
+    mine[at]?.replace("from script: 'nosuch'", 'from script') === inRedisWording(theirs[at] ?? '')
       ? []
       : { words, ours: mine[at], valkey: theirs[at] },
   );

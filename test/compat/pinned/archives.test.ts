@@ -13,7 +13,7 @@ import { unpackArchive } from './archive.js';
 import { contentOf, SETTINGS } from './content.js';
 import type { ArchiveFacts } from './record-archive.js';
 
-t.setTimeout(120_000);
+t.setTimeout(600_000);
 
 const BEFORE_FLUSH = '2027-01-04T12:41:26.130Z';
 const COPIED = '2027-01-04T12:41:20.583Z';

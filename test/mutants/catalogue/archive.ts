@@ -96,7 +96,7 @@ export const ARCHIVE_MUTANTS: readonly Mutant[] = [
     rule: 'none',
     plan: HANDOVERS,
     by: ['damage-named', 'archive-restorable', 'restore-committed'],
-    edits: [edit('transfer/archive/objects', '!isIntact || ', '')],
+    edits: [edit('transfer/archive/objects', '!isIntact(name, object) || ', '')],
   },
   {
     name: 'deposed-archiver-writes',
