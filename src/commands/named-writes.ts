@@ -1,4 +1,4 @@
-/** What a call tells an undo beyond the values that it leaves: that it is an increment, or that it has repeated a field's value. */
+/** The increments and field assignments of a call. The resulting values show an undo neither an increment nor a repeated value. */
 import type { CallRequest, KeyString } from '../kv/types.js';
 import { stringOf } from './arguments.js';
 

@@ -8,7 +8,7 @@ import { PRIVATE } from '../../kv/private-records.js';
 import type { CallRequest, KeyEvent, KeyString } from '../../kv/types.js';
 import type { OrderedReplay, ReplayedWrite } from '../archive/replayed-partition.js';
 
-/** What the calls of one command say about a string or an element. */
+/** The increments or the assignment of one string or element in one command. */
 export interface Named {
   /** The sum of its increments; null if a call has assigned it. */
   readonly increment: number | null;

@@ -145,7 +145,7 @@ export class UndoReplay {
     }
   }
 
-  /** What the writes of a step have done to each key. Only the last state of a change set is known, so its writes of a key are one. */
+  /** The step's change of each key. Only the last state of a change set is known, so its writes of a key are one. */
   #stepsOf(
     step: Step,
     writes: readonly ReplayedWrite[],

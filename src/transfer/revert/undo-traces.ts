@@ -24,7 +24,7 @@ import { isSame, liveAt } from './values.js';
 /** The names of the clients of both commands. */
 export const CLIENTS = { undo: 'kvorum-undo', rewind: 'kvorum-rewind' } as const;
 
-/** What one step has done to one key. */
+/** The change of one key in one step. */
 export interface KeyStep {
   readonly partition: OrderedReplay;
   /** The partition before the step. */

@@ -60,7 +60,7 @@ export interface Undone {
 /** A unit that has failed is judged again, since its own earlier attempt, an expiry or an emptied key may be the only cause. */
 const ROUNDS = 5;
 
-/** What has happened to a key. A write whose answer was lost may fail when it is repeated, and has still taken effect. */
+/** The flags of a key's outcome. A write whose answer was lost may fail when it is repeated, and has still taken effect. */
 const MARK = { tried: 1, done: 2, deletes: 4, kept: 8 } as const;
 
 export async function undo(request: UndoRequest, options: RevertOptions): Promise<Undone> {
