@@ -49,8 +49,7 @@ export const REVERT_MUTANTS: readonly Mutant[] = [
     name: 'undo-subtracts-at-each-delivery',
     title: 'the inverse of an increment is added again when its request is repeated',
     rule: 'none',
-    plan,
-    by: ['undo-subtracts-once'],
+    test: 'test/unit/transfer/revert/undo.test.ts',
     edits: [edit('commands/undo-calls', 'record === null ? []', 'true ? []')],
   },
   {
