@@ -37,6 +37,9 @@ for (const release of RELEASES.slice(RELEASES.indexOf('9e2ce8c4d'))) {
     if (exit !== 0) throw new Error(`exit code ${exit}: ${stderr}`);
     return stdout;
   };
+  // ACL LIST has the users in the order in which the replica has learned of them.
+  const checkRights = async (t: Test, cluster: TestCluster): Promise<void> =>
+    void t.strictSame((await rightsOf(cluster)).map(linesOf), facts.rights.map(linesOf));
 
   t.test(`${release}: the archive is sound, and exports the state after each step`, async (t) => {
     t.strictSame(JSON.parse(await output('archive', 'verify', 'target', '-o', 'json')).damage, []);
@@ -58,8 +61,7 @@ for (const release of RELEASES.slice(RELEASES.indexOf('9e2ce8c4d'))) {
       const { exit, stderr } = await run(['restore', ...source, '--node', cluster.url('n1')], { cwd: folder });
       t.equal(exit, 0, stderr);
       t.strictSame(await dataOf(cluster), facts.data);
-      // ACL LIST has the users in the order of their creation, which a restore does not keep.
-      t.strictSame((await rightsOf(cluster)).map(linesOf), facts.rights.map(linesOf));
+      await checkRights(t, cluster);
     });
   }
 
@@ -82,7 +84,7 @@ for (const release of RELEASES.slice(RELEASES.indexOf('9e2ce8c4d'))) {
     await output('keyspace', 'reopen', '--yes', ...node);
     for (const keyspace of CLOSED) await retryUntil(keyspace, async () => (await read(keyspace)) === 'open');
     t.strictSame(await dataOf(cluster), facts.data);
-    t.strictSame(await rightsOf(cluster), facts.rights);
+    await checkRights(t, cluster);
   });
 
   t.test(`${release}: without a system group, a keyspace keeps its database number`, async (t) => {
