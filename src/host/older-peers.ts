@@ -15,7 +15,7 @@ import { inquireVersions } from '../transport/tcp/version-inquiry.js';
 import { releaseGapText } from '../wire/handshake.js';
 import { networkOf, type NetworkOptions } from './links.js';
 
-/** The wait of an empty directory for a silent peer. It is short: such a directory loses nothing, and often replaces a dead host. */
+/** The wait of an empty directory for a peer that accepts no connection. It is short: such a directory loses nothing, and often replaces a dead host. */
 const EMPTY_WAIT_MS = 1000;
 
 export interface OlderPeersOptions extends NetworkOptions {
@@ -34,10 +34,10 @@ export async function refuseOlderPeers(options: OlderPeersOptions): Promise<void
   const address = formatAddress(config.peer.advertise);
   const own = { cluster, self: config.id, versions: PROTOCOL_VERSIONS, startNumber: 0, folder: null, address };
   const network = networkOf(options);
-  const timeoutMs = found === null ? EMPTY_WAIT_MS : DEFAULT_TIMINGS.handshakeTimeoutMs;
+  const connectMs = found === null ? EMPTY_WAIT_MS : DEFAULT_TIMINGS.handshakeTimeoutMs;
   const answers = await Promise.all(
     peerAddresses(options, found).map((peer) =>
-      inquireVersions(network.connect(peer), own, systemScheduler, timeoutMs),
+      inquireVersions(network.connect(peer), own, systemScheduler, connectMs),
     ),
   );
   const older = answers

@@ -14,18 +14,26 @@ import { Connection } from './connection.js';
 import type { ByteStream } from './streams.js';
 import { DEFAULT_TIMINGS } from './timings.js';
 
-/** Resolves to the refusal that arrives on the dialled `stream`; null if no replica answers within `timeoutMs`. */
+/**
+ * Resolves to the refusal that arrives on the dialled `stream`; null if no replica answers. `connectMs` bounds the wait for
+ * the connection. A peer that accepts it is alive, and gets the usual time for a handshake.
+ */
 export function inquireVersions(
   stream: ByteStream,
   own: Identity,
   scheduler: Pick<Scheduler, 'after'>,
-  timeoutMs: number,
+  connectMs: number,
 ): Promise<HelloRefused | null> {
   return new Promise((resolve) => {
     const nonce = randomBytes(NONCE_BYTES);
-    const cancel = scheduler.after(timeoutMs, () => connection.close('handshake_timeout', 'no answer in time'));
+    const giveUp = (): void => connection.close('handshake_timeout', 'no answer in time');
+    let cancel = scheduler.after(connectMs, giveUp);
     const connection: Connection = new Connection(stream, DEFAULT_TIMINGS, {
-      onConnected: () => stream.write([encodeHello(helloOf(own, VERSION_INQUIRY, nonce))]),
+      onConnected: () => {
+        cancel();
+        cancel = scheduler.after(DEFAULT_TIMINGS.handshakeTimeoutMs, giveUp);
+        stream.write([encodeHello(helloOf(own, VERSION_INQUIRY, nonce))]);
+      },
       onFrame: (body) => {
         try {
           const answer = decodeAnswer(body, nonce);

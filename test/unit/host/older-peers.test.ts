@@ -1,7 +1,10 @@
 /** A replica beside a peer of a release before the previous one, which is played by links that offer that release's protocol. */
 import { createHash } from 'node:crypto';
+import { once } from 'node:events';
 import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { connect, createServer } from 'node:net';
 import { join } from 'node:path';
+import { pipeline } from 'node:stream';
 import t, { type Test } from 'tap';
 import { assertDefined } from '../../../src/base/assert.js';
 import { silentLogger, type Logger } from '../../../src/base/logger.js';
@@ -10,7 +13,7 @@ import { loadTopology } from '../../../src/config/load.js';
 import { startNode, type ReplicaNode } from '../../../src/host/node.js';
 import { readIdentity, writeIdentity } from '../../../src/storage/identity.js';
 import { nodeFileSystem } from '../../../src/storage/node-file-system.js';
-import { run } from '../../cli/program.js';
+import { Server } from '../../cli/program.js';
 import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { unpackArchive } from '../../compat/pinned/archive.js';
 import { exactly } from '../../fixtures/patterns.js';
@@ -52,8 +55,12 @@ class Site {
     return site;
   }
 
+  port(place: number): number {
+    return this.#ports[place] ?? 0;
+  }
+
   address(place: number): string {
-    return `127.0.0.1:${this.#ports[place]}`;
+    return `127.0.0.1:${this.port(place)}`;
   }
 
   get text(): string {
@@ -106,10 +113,26 @@ t.test('`kvorum start` exits with the advice, and creates no directory for an em
   await site.peer(RELEASE_0_9);
   const cwd = join(site.dataDir, '..');
   writeFileSync(join(cwd, 'kvorum.yaml'), site.text);
-  const { exit, stderr } = await run(['start', 'kvorum.yaml', '--replica', 'n1'], { cwd });
-  t.equal(exit, 3);
+  const server = new Server([join(cwd, 'kvorum.yaml'), '--replica', 'n1']);
+  t.teardown(() => server.kill());
+  await t.rejects(server.until('stdout', /listening|Ctrl-C/), { message: /^ended: / }, 'the replica does not start');
+  const { stderr } = server;
+  t.equal(await server.ended(), 3);
   t.ok(stderr.replaceAll(/\s+/g, ' ').includes(site.refusal(RELEASE_0_9)), stderr);
   t.equal(existsSync(site.dir), false);
+});
+
+t.test('an empty directory waits for an older peer that is slow to answer', async (t) => {
+  const site = await Site.create(t);
+  await site.peer(RELEASE_0_9, 3);
+  // The relay at the address of n2 holds the inquiry back for longer than the wait for a dead host.
+  const relay = createServer((socket) => {
+    const later = setTimeout(() => pipeline(socket, connect(site.port(3), '127.0.0.1'), socket, () => undefined), 1200);
+    socket.on('error', () => clearTimeout(later));
+  });
+  await once(relay.listen(site.port(1), '127.0.0.1'), 'listening');
+  t.teardown(() => void relay.close());
+  await t.rejects(site.start(), { code: exactly('peer_too_old') });
 });
 
 t.test('a peer of the previous release, or an old replica of another cluster, is no obstacle', async (t) => {
