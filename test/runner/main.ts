@@ -57,6 +57,8 @@ for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
   });
 }
 
+const FAILURE_LINES = 15;
+
 function comment(...lines: readonly string[]): void {
   for (const line of lines) process.stdout.write(`# ${line}\n`);
 }
@@ -132,7 +134,10 @@ function printSummary(finished: readonly Finished[]): void {
   const narrow = isWhole ? lackOfBreadth(tier, seeds) : null;
   // The ledger, not one run, decides whether the search is complete.
   const lack = tier === 'search' ? null : stop.signal.aborted ? 'The run was interrupted' : narrow;
-  for (const { fail, name } of finished) if (fail > 0) process.stdout.write(`FAILED ${name}\n`);
+  // The end of each failure is repeated, because a CI server may keep only the end of the output.
+  for (const { fail, failures, name } of finished)
+    if (fail > 0)
+      process.stdout.write(`${failures.trimEnd().split('\n').slice(-FAILURE_LINES).join('\n')}\nFAILED ${name}\n`);
   if (lack !== null) process.stdout.write(`FAILED: ${lack}\n`);
   const [pass, fail] = [sum('pass'), sum('fail') + Number(lack !== null)];
   comment(`{ total: ${pass + fail}, pass: ${pass}${fail === 0 ? '' : `, fail: ${fail}`} }`);
