@@ -35,7 +35,7 @@ import { COLLECTION_TYPES, type CallRequest, type CollectionType, type KeyString
 import { stringOf } from './arguments.js';
 import { defineCommands, type Arguments } from './definition.js';
 import type { Reply, Transaction } from './types.js';
-import { expiryTimeOf, genericEvent, remove, ttlStartOf } from './values.js';
+import { EVENT, expiryTimeOf, genericEvent, notifyReplaced, remove, ttlStartOf } from './values.js';
 
 /** The bound for the random id of a load. */
 export const LOAD_ID_MAX = 2 ** 48 - 1;
@@ -49,6 +49,9 @@ const COMPLETE = 2 ** 32;
 /** The expiry that ends a load without effect, also in import mode. */
 const ABANDONED_MS = 1;
 const RESTORED = genericEvent('restore');
+const COPIED = genericEvent('copy_to');
+/** The feature level from which COPY to another database has calls of its own, which publish `copy_to`. */
+export const COPY_LEVEL = 10;
 
 /**
  * The status with which `chunk.load` replies. After `expired` and `exists` the staging key is deleted; `lost` means
@@ -65,17 +68,19 @@ export interface LoadTarget {
   readonly replaces: boolean;
   /** True if `key` is the name of a private record. */
   readonly isPrivate?: boolean;
+  /** True if the load has the keyspace events of COPY, instead of those of RESTORE. Needs COPY_LEVEL. */
+  readonly isCopy?: boolean;
 }
 
 export function loadCall(
-  { id, isPrivate = false, key, replaces, staging }: LoadTarget,
+  { id, isCopy = false, isPrivate = false, key, replaces, staging }: LoadTarget,
   chunk: CollectionChunk,
   merges = false,
 ): CallRequest {
   const { elements, expiresAtMs, index, isLast, type } = chunk;
   const numbers = [id, Number(replaces), index, Number(isLast), expiresAtMs ?? 0].map(String);
   return {
-    name: merges ? 'chunk.merge' : isPrivate ? 'chunk.store' : 'chunk.load',
+    name: merges ? 'chunk.merge' : isPrivate ? 'chunk.store' : isCopy ? 'copy.load' : 'chunk.load',
     args: [...[key, staging, type, ...numbers].map(latin1ToBytes), elements],
   };
 }
@@ -107,7 +112,7 @@ function stagedAt(tx: Transaction, staging: KeyString): KeyString {
 }
 
 function load(tx: Transaction, target: LoadTarget, chunk: CollectionChunk): LoadOutcome {
-  const { id, key, replaces } = target;
+  const { id, isCopy = false, key, replaces } = target;
   const { expiresAtMs, index, isLast, type } = chunk;
   const isStaged = !isWhole(chunk);
   const staging = isStaged ? stagedAt(tx, target.staging) : key;
@@ -136,7 +141,8 @@ function load(tx: Transaction, target: LoadTarget, chunk: CollectionChunk): Load
   }
   if (isStaged) tx.rename(staging, key);
   if (isStaged || expiresAtMs !== null) tx.setExpiry(key, expiresAtMs);
-  tx.notify(RESTORED, key);
+  if (isCopy && present !== null) tx.notify(EVENT.created, key);
+  tx.notify(isCopy ? COPIED : RESTORED, key);
   return 'loaded';
 }
 
@@ -230,6 +236,22 @@ export function readChunkOf(reply: Reply): ReadChunk | null {
   };
 }
 
+/** Asks to write the string that COPY has read in another keyspace. The reply is that of COPY. */
+export function copyStringCall(key: KeyString, value: Uint8Array, replaces: boolean, expiresAtMs = 0): CallRequest {
+  const numbers = [Number(replaces), expiresAtMs].map(String).map(latin1ToBytes);
+  return { name: 'copy.put', args: [latin1ToBytes(key), value, ...numbers] };
+}
+
+function copyString(tx: Transaction, args: Arguments): Reply {
+  const key = stringOf(args[0]);
+  const expiresAtMs = Number(stringOf(args[3]));
+  if ((expiresAtMs > 0 && expiresAtMs <= expiryTimeOf(tx)) || (stringOf(args[2]) !== '1' && tx.has(key))) return 0;
+  notifyReplaced(tx, key);
+  tx.put(key, args[1] as Uint8Array, expiresAtMs === 0 ? null : expiresAtMs);
+  tx.notify(COPIED, key);
+  return 1;
+}
+
 const INTERNAL = { level: 2, since: '7.0.0', arguments: [], work: 'value' } as const;
 
 export const CHUNK_COMMANDS = defineCommands('generic', [
@@ -255,6 +277,30 @@ export const CHUNK_COMMANDS = defineCommands('generic', [
       const [target, chunk] = loadOf(args);
       return { status: load(tx, { ...target, key: privateKey(target.key) }, chunk) };
     },
+  },
+  {
+    ...INTERNAL,
+    level: COPY_LEVEL,
+    name: 'copy.load',
+    summary: 'Add a chunk to a collection that COPY brings from another keyspace',
+    flags: ['write', 'denyoom'],
+    creates: false,
+    arity: 10,
+    keys: [1, 2, 1],
+    run(tx, args) {
+      const [target, chunk] = loadOf(args);
+      return { status: load(tx, { ...target, isCopy: true }, chunk) };
+    },
+  },
+  {
+    ...INTERNAL,
+    level: COPY_LEVEL,
+    name: 'copy.put',
+    summary: 'Write a string that COPY brings from another keyspace',
+    flags: ['write', 'denyoom'],
+    arity: 5,
+    keys: [1, 1, 1],
+    run: copyString,
   },
   {
     ...INTERNAL,

@@ -1,6 +1,5 @@
 /** KEYS and SCAN in transactions and scripts. Plain requests read in slices instead (api/resp/commands/iteration.ts). */
 import { latin1ToBytes, latin1Write } from '../../native-like/bytes/index.js';
-import { keyHash } from '../../native-like/key-hash/index.js';
 import { LIMITS } from '../base/limits.js';
 import { HEAP, mapMetered } from '../kv/collections/meter.js';
 import type { KeyString, ScanOptions, ScanPage } from '../kv/types.js';
@@ -16,11 +15,13 @@ import {
   type ScanRequest,
 } from './matching.js';
 import { isError, limitError, type ErrorReply } from './replies.js';
-import { ScanPositions, type ScanPosition } from './scan-positions.js';
+import { cursorOf, isOwnCursor, scanCursors } from './scan-cursors.js';
 import type { Reply, Transaction } from './types.js';
 
 /** The limit for the keys that a logged call of feature levels 0 to 2 visits, and for the search for a cursor's key. */
 const PASSED_MAX = 100_000;
+/** The search for a cursor's key goes this many pages of its scan, and at most this many keys, beyond each recent cursor. */
+const NEARBY = { pages: 32, keys: 20_000 } as const;
 /** The number of keys per page of a metered scan, small enough for the budget to report progress in time. */
 const METERED_PAGE_KEYS = 1000;
 /** Work units for compiling one byte of a pattern, and the measured cost of reading a key beyond the budget's charge. */
@@ -69,46 +70,31 @@ function keysLike(tx: Transaction, glob: string, type: string | null = null): re
 
 export const keys: Run = (tx, [glob]) => keysLike(tx, stringOf(glob));
 
-/**
- * A cursor is a hash of the key at which its scan resumes, so any replica can find the key. Cursors lie in
- * [CURSOR_BASE, 2 * CURSOR_BASE): Lua prints numbers of up to 14 digits exactly.
- */
-const CURSOR_BASE = 2 ** 45;
-
-function cursorOf(key: KeyString): number {
-  return CURSOR_BASE + (keyHash(key, 1) >>> 19) * 2 ** 32 + (keyHash(key, 2) >>> 0);
-}
-
-/** The keys of the cursors that this thread has returned. A hash has the same key in every keyspace. */
-const positions = new ScanPositions<ScanPosition>({ waitingBytes: 2 * 1024 * 1024, passed: 1000 });
-
-/** The key of a cursor that a transaction or script on this replica has returned; undefined for any other. */
-export function keyOfCursor(cursor: number): KeyString | undefined {
-  return positions.find(cursor)?.next;
-}
-
-const UNKNOWN_CURSOR: ErrorReply = {
-  error: 'ERR invalid cursor: it is too old, or not of a SCAN in a transaction or script. Begin again with 0',
-};
-
-/**
- * The key at which a scan of `range` resumes; null if the cursor is unknown. If the key of a forgotten cursor has been
- * deleted, the scan starts over: SCAN may return a key twice, but must not skip one.
- */
-function startOf(tx: Transaction, cursor: number, range: ScanOptions): KeyString | null {
-  if (cursor === 0) return range.start;
-  if (cursor < CURSOR_BASE || cursor >= 2 * CURSOR_BASE) return null;
-  const known = keyOfCursor(cursor);
-  if (known !== undefined) return known > range.start ? known : range.start;
-  let passed = 0;
-  for (let start: KeyString | null = range.start; start !== null;) {
-    if (passed >= PASSED_MAX) return null;
-    const page = meteredScan(tx, { ...range, start }, '');
+/** Searches about `keysMax` keys of `range` for that of a cursor. */
+function search(tx: Transaction, cursor: number, range: ScanOptions, keysMax: number): KeyString | undefined {
+  const limit = Math.min(range.limit, keysMax);
+  for (let start: KeyString | null = range.start, passed = 0; start !== null && passed < keysMax;) {
+    const page = meteredScan(tx, { ...range, start, limit }, '');
     for (const [key] of page.items) if (cursorOf(key) === cursor) return key;
     passed += page.items.length;
     start = page.next;
   }
-  return range.start;
+  return undefined;
+}
+
+/**
+ * The key at which a scan of `range` resumes. A scan that alternates between replicas is a few pages beyond a recent cursor
+ * of each. If the key is not found, the scan begins again: SCAN may return a key twice, but must not skip one.
+ */
+function startOf(tx: Transaction, cursor: number, range: ScanOptions, count: number): KeyString {
+  if (!isOwnCursor(cursor)) return range.start;
+  let key = scanCursors.find(cursor);
+  if (key !== undefined) return key > range.start && cursorOf(key) === cursor ? key : range.start;
+  const nearby = Math.min(NEARBY.pages * count, NEARBY.keys);
+  for (const start of scanCursors.recent)
+    if (start > range.start && (range.end === null || start < range.end))
+      key ??= search(tx, cursor, { ...range, start }, nearby);
+  return key ?? search(tx, cursor, range, PASSED_MAX) ?? range.start;
 }
 
 /** Visits COUNT keys among those with the literal prefix of the pattern. */
@@ -117,20 +103,17 @@ function scanPage(tx: Transaction, { count, cursor, pattern, type }: ScanRequest
   const compiled = compiledPattern(glob);
   const { matches, range } = compiled;
   const { end, maxBytes } = range;
-  let start = startOf(tx, cursor, range);
-  if (start === null) return UNKNOWN_CURSOR;
+  let left = Math.min(Number(count), LIMITS.scanKeys);
+  let start: KeyString | null = startOf(tx, cursor, range, left);
   tx.budget.charge(PATTERN_BYTE_WORK * glob.length);
   const found: KeyString[] = [];
-  for (let left = Math.min(Number(count), LIMITS.scanKeys); left > 0 && start !== null;) {
+  while (left > 0 && start !== null) {
     const page = meteredScan(tx, { start, end, limit: left, maxBytes, keysOnly: true, readsAhead: compiled }, glob);
     for (const [key, item] of page.items) if (matches(key) && (type === null || typeOf(item) === type)) found.push(key);
     left -= Math.max(1, page.items.length);
     start = page.next;
   }
-  const next = start === null ? 0 : cursorOf(start);
-  positions.pass(cursor);
-  if (start !== null) positions.add(next, { next: start });
-  return [latin1ToBytes(String(next)), viewsOf(tx, found)];
+  return [latin1ToBytes(String(scanCursors.advance(cursor, start))), viewsOf(tx, found)];
 }
 
 export const scan: Run = (tx, args) => {

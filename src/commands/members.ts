@@ -1,7 +1,7 @@
 /** What the commands of hashes, sets and sorted sets share: whole reads, iteration with a cursor, random members. */
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
 import type { Prng } from '../base/prng.js';
-import type { EntryPage } from '../kv/collections/member-table.js';
+import { POSITIONS, type EntryPage } from '../kv/collections/member-table.js';
 import { ALLOCATION_WORK } from '../kv/collections/meter.js';
 import { CommandAborted } from '../kv/containment.js';
 import { recentString } from '../kv/recent-strings.js';
@@ -71,6 +71,8 @@ export interface Scannable<T> {
 const OMITTING = { novalues: 'HSCAN', noscores: 'ZSCAN' } as const;
 /** The feature level that introduced those options. */
 const OMITTING_LEVEL = 3;
+/** The feature level from which a cursor that is no position begins the scan again, instead of ending it. */
+const FOREIGN_CURSOR_LEVEL = 10;
 
 /** The string that follows each member in a page, unless the call has `option`. */
 export interface ScannedValues<T> {
@@ -117,7 +119,8 @@ export function scanMembers<T extends { readonly member: Uint8Array }>(
   if (isError(request)) return request;
   const valueOf = request.omitsValues ? undefined : values?.of;
   const count = Number(request.count < SCAN_COUNT_MAX ? request.count : SCAN_COUNT_MAX);
-  const { cursor, entries } = collection.page(request.cursor, count);
+  const isForeign = request.cursor >= POSITIONS && tx.level >= FOREIGN_CURSOR_LEVEL;
+  const { cursor, entries } = collection.page(isForeign ? 0 : request.cursor, count);
   const matches = meteredMatcher(tx, request.pattern);
   const found: Reply[] = [];
   for (const entry of entries) {

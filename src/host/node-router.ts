@@ -31,6 +31,7 @@ import type { DatabaseSummary } from './messages.js';
 import { groupChecks, keyspaceCheck, partitionChecks, repairChecks, type ReadinessSources } from './readiness.js';
 import { ReplicaAccess } from './replica-access.js';
 import { IdleTimes } from '../replica/routing/forwarding/idle-times.js';
+import { askForCursor } from '../replica/routing/forwarding/peer-cursors.js';
 import { withBound } from '../replica/accounts/alterations.js';
 
 /** For how long a replica without a system group counts as archived after the request of an archiver. */
@@ -291,8 +292,15 @@ export class NodeRouter implements Router {
   async peerIdleSeconds(keyspace: string, hash: number): Promise<number> {
     const { forwarding } = this.#options.replica;
     if (forwarding === null) return Infinity;
-    const peers = (): ReplicaId[] => this.links().flatMap(({ connected, peer }) => (connected ? peer : []));
-    return (this.#idleTimes ??= new IdleTimes(forwarding.forwarder, peers, nextTurn)).ask(keyspace, hash);
+    const peers = (): ReplicaId[] => this.links().map(({ peer }) => peer);
+    this.#idleTimes ??= new IdleTimes(forwarding.forwarder, peers, nextTurn);
+    return this.links().every(({ connected }) => connected) ? this.#idleTimes.ask(keyspace, hash) : 0;
+  }
+
+  async peerCursor(cursor: number): Promise<string | undefined> {
+    const { forwarding } = this.#options.replica;
+    const peers = this.links().flatMap(({ connected, peer }) => (connected ? peer : []));
+    return forwarding === null ? undefined : askForCursor(forwarding.forwarder, peers, cursor);
   }
 
   /** The groups of all partitions of all keyspaces. */

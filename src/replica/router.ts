@@ -116,8 +116,10 @@ export interface Router {
   readonly peerApi: PeerApi;
   /** Carries CLIENT KILL and its like to all replicas. */
   readonly clientOrders: ClientOrders;
-  /** The shortest time since a client of a connected peer has used the key with this `useHashOf`; Infinity without peers. */
+  /** The shortest time since a peer's client has used the key with this `useHashOf`: 0 if a peer is silent, Infinity without peers. */
   peerIdleSeconds(keyspace: string, hash: number): Promise<number>;
+  /** Resolves to the key of a SCAN cursor that a peer has returned; to undefined if no connected peer knows it. */
+  peerCursor(cursor: number): Promise<string | undefined>;
   /** The feature level of the cluster; absent if all groups are leaderless. */
   readonly featureLevel?: ClusterLevelView | undefined;
   /** Replaces the random numbers in the private keys of COPY and MOVE, so that a simulation can be repeated. */

@@ -35,7 +35,6 @@ import type { RewindPause } from './rewind-pause.js';
 import type { RewindWait } from './rewind-wait.js';
 import type { RespVersion } from './reply-writer.js';
 import { hostIn } from './client-host.js';
-import type { ScanCursors } from './scan-cursors.js';
 import type { SentinelMonitor } from './sentinel-monitor.js';
 import type { SettingChanges, Settings } from './settings.js';
 import type { ReplyMode } from './reply-mode.js';
@@ -118,7 +117,6 @@ export interface ServerView {
   readonly databases: readonly (Keyspace | undefined)[];
   /** As `Router.database`. */
   database(number: number): Keyspace | KvorumError | undefined;
-  readonly scans: ScanCursors;
   readonly keyCounts: KeyCounts;
   readonly infoSamples: InfoSamples;
   readonly access: AccessControl;

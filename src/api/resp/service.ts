@@ -41,7 +41,6 @@ import { Rate } from './rate.js';
 import { countEvicted, countExpired, NONE_EXPIRED } from './removed-keys.js';
 import { RewindPause } from './rewind-pause.js';
 import { maySubscribe } from './rights.js';
-import { ScanCursors } from './scan-cursors.js';
 import { SentinelMonitor } from './sentinel-monitor.js';
 import { Settings } from './settings.js';
 import { SubscriptionBudget } from './subscription-budget.js';
@@ -123,7 +122,6 @@ export class RespService implements ConnectionHost, ClientPort {
   /** The key that the last RANDOMKEY has chosen in each large keyspace. The next call walks on from it. */
   readonly randomKeys = new WeakMap<Keyspace, KeyString>();
   /** Maps the numeric cursors of SCAN to the keys at which they resume. */
-  readonly scans = new ScanCursors();
   /** The values that CONFIG GET shows at this replica. */
   readonly settings = new Settings();
   /** Replicates CONFIG SET through the system group, and keeps `settings` equal to the stored values. */

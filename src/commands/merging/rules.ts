@@ -10,7 +10,7 @@ export type Intent =
   | 'assign'
   /** An assignment with KEEPTTL. */
   | 'update'
-  /** An assignment that only raises, or only lowers, a score. */
+  /** An assignment that only raises a score, only lowers it, or only adds a member. */
   | Comparison
   | 'increment'
   /** Only the deadline is new. */
@@ -19,7 +19,7 @@ export type Intent =
 
 const NAMES: Readonly<Partial<Record<Intent, string>>> = {
   assign: `set setex psetex mset msetex del unlink delex rename copy restore sort flushdb flushall chunk.merge
-    hset hmset hdel sadd srem smove sinterstore sunionstore sdiffstore
+    hset hmset hdel sadd srem sinterstore sunionstore sdiffstore
     zadd zrem zremrangebyrank zremrangebyscore zremrangebylex zrangestore zunionstore zinterstore zdiffstore
     geoadd georadius georadiusbymember geosearchstore`,
   increment: 'incr decr incrby decrby incrbyfloat hincrby hincrbyfloat zincrby',
@@ -50,9 +50,9 @@ function setOptionsOf(name: string, args: Arguments): ReturnType<typeof parseSet
 }
 
 export function intentOf(name: string, args: Arguments): Intent {
-  if (name === 'zadd') {
+  if (name === 'zadd' || name === 'geoadd') {
     const options = memberOptionsOf(args);
-    if (options.includes('incr')) return 'increment';
+    if (options.includes('incr') && !options.includes('nx')) return 'increment';
     return COMPARISONS.find((each) => options.includes(each)) ?? 'assign';
   }
   return setOptionsOf(name, args)?.ttl === 'keepttl' ? 'update' : (INTENTS.get(name) ?? 'assign');
@@ -66,19 +66,21 @@ export function needsOrder(what: string): string {
 /** Names the command, or its option, for which a merging keyspace refuses a call; null if it does not, and for a script. */
 export function orderedPartOf(name: string, args: Arguments): string | null {
   if (!INTENTS.has(name)) return ALL_CALLS.get(name)?.writes === true ? name.toUpperCase() : null;
+  if (name === 'copy' || name === 'restore')
+    return hasReplace(name, args) ? null : `${name.toUpperCase()} without REPLACE`;
   const option = refusedOption(name, args);
   return option === null ? null : `${name.toUpperCase()} with ${option}`;
+}
+
+/** Without REPLACE, COPY and RESTORE claim their destination, as SETNX does. */
+function hasReplace(name: 'copy' | 'restore', args: Arguments): boolean {
+  return args.slice(name === 'copy' ? 2 : 3).some((option) => wordOf(option) === 'replace');
 }
 
 function refusedOption(name: string, args: Arguments): string | null {
   if (name === 'delex') return args.length > 1 ? 'a condition' : null;
   if (name === 'sort') return keysOf(callNamed(name), args).length > 1 ? 'STORE' : null;
-  if (name === 'zadd' || name === 'geoadd')
-    return (
-      memberOptionsOf(args)
-        .find((option) => option === 'nx' || option === 'xx')
-        ?.toUpperCase() ?? null
-    );
+  if (name === 'zadd' || name === 'geoadd') return memberOptionsOf(args).includes('xx') ? 'XX' : null;
   // The latest of concurrent deadlines wins, which is the opposite of LT.
   if (EXPIRES.has(name)) return args.slice(2).some((option) => wordOf(option) === 'lt') ? 'LT' : null;
   const options = setOptionsOf(name, args);

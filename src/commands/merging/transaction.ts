@@ -6,11 +6,12 @@ import { Hash } from '../../kv/collections/hash.js';
 import { MemberSet } from '../../kv/collections/set.js';
 import { SortedSet } from '../../kv/collections/sorted-set.js';
 import { CommandAborted } from '../../kv/containment.js';
+import { FIRST_WRITER_LEVEL } from '../../kv/feature-level.js';
 import type { Sketch } from '../../kv/hyperloglog.js';
 import { elementValue } from '../../kv/merged/collection.js';
 import { NO_BYTES, valueOfScore } from '../../kv/merged/fields.js';
 import type { ElementType } from '../../kv/merged/generation.js';
-import type { Comparison } from '../../kv/merged/register.js';
+import { COMPARISONS, type Comparison } from '../../kv/merged/register.js';
 import type { CollectionType, Item, KeyEvent, KeyString } from '../../kv/types.js';
 import type { Arguments, CallSpec } from '../definition.js';
 import { StagedTransaction, type KeysBelow, type StagingOptions, type Transaction } from '../transaction.js';
@@ -25,11 +26,14 @@ export class RecordingTransaction extends StagedTransaction {
   refusal: string | null = null;
   hasFlushed = false;
   readonly #recorder: EffectRecorder;
+  /** The feature level that all members of the group can apply. */
+  readonly #batchLevel: number;
   #intent: Intent = 'assign';
   #savepoint: number;
 
-  constructor(below: KeysBelow, options: StagingOptions, recorder: EffectRecorder) {
+  constructor(below: KeysBelow, options: StagingOptions, recorder: EffectRecorder, batchLevel: number) {
     super(below, options);
+    this.#batchLevel = batchLevel;
     this.#recorder = recorder;
     this.#savepoint = recorder.effects.savepoint;
     recorder.effects.budget = this.budget;
@@ -49,6 +53,8 @@ export class RecordingTransaction extends StagedTransaction {
     const what = orderedPartOf(name, args);
     if (what !== null) this.#refuse(what);
     this.#intent = intentOf(name, args);
+    if (this.#intent === 'nx' && this.#batchLevel < FIRST_WRITER_LEVEL)
+      this.#refuse(`Until every replica runs version 0.11, ${name.toUpperCase()} with NX`);
   }
 
   override notify(event: KeyEvent, key: KeyString): void {
@@ -164,7 +170,7 @@ export class RecordingTransaction extends StagedTransaction {
 }
 
 function comparisonOf(intent: Intent): Comparison | undefined {
-  return intent === 'gt' || intent === 'lt' ? intent : undefined;
+  return COMPARISONS.find((each) => each === intent);
 }
 
 function* elementsOf(collection: Collection): Generator<readonly [member: Uint8Array, value: Uint8Array]> {

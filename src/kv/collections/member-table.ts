@@ -41,7 +41,7 @@ const INLINE_BYTES_MAX = 64;
 /** V8 keeps typed arrays up to this size on its heap. */
 const HEAP_ARRAY_BYTES = 64;
 const POSITION_BYTES = 4;
-const POSITIONS = 2 ** 32;
+export const POSITIONS = 2 ** 32;
 /** The offset of a short member in its sub-key. */
 export const MEMBER_AT = 1 + POSITION_BYTES;
 

@@ -27,7 +27,7 @@ import { checkCuts } from './cuts.js';
 import { checkValue, readBytes, readElementType, readList, readName, readPart, writeBytes, writePart, writeText, type OriginCodec } from './fields.js'; // prettier-ignore
 import { PARTS, type ElementType, type Part, type RegisterPart } from './generation.js';
 import { GENERATION_0, isSameId, readId, writeId, type GenerationId } from './generation-id.js';
-import type { Comparison, Increment } from './register.js';
+import { COMPARISONS, type Comparison, type Increment } from './register.js';
 import { checkSketch } from './sketches.js';
 
 /** The bit of a type in the `scope` of a clear. */
@@ -102,8 +102,8 @@ const KEY = 1;
 const GENERATION = 17;
 const AUTHOR = 23;
 const CODE = { clear: 2, cut: 3, set: 4, unset: 5, expire: 6, assign: 7, remove: 8, increment: 9, sketch: 10, raise: 11, dropItem: 12, event: 13, settle: 14, adopt: 15, lapse: 16, announce: 18, revoke: 19, load: 20 } as const; // prettier-ignore
-/** The codes of an `assign` with a comparison. */
-const COMPARING = { gt: 21, lt: 22 } as const;
+/** The codes of an `assign` with a comparison. That of NX is written from feature level 10. */
+const COMPARING = { gt: 21, lt: 22, nx: 24 } as const;
 /** A register of a HyperLogLog has six bits. */
 const RANKS = 64;
 
@@ -350,11 +350,12 @@ function readWithDeadline(reader: ByteReader, code: number, key: KeyString, gene
       return { kind: 'assign', key, generation, deadlineMs, part, member: readBytes(reader), value: readBytes(reader) };
     }
     case COMPARING.gt:
-    case COMPARING.lt: {
+    case COMPARING.lt:
+    case COMPARING.nx: {
       const part = readElementType(reader);
       if (part !== 'zset') throw new DecodeError('a comparison of values that are no scores');
       const [member, value] = [readBytes(reader), readBytes(reader)];
-      const comparison = code === COMPARING.gt ? 'gt' : 'lt';
+      const comparison = COMPARISONS.find((each) => COMPARING[each] === code);
       return { kind: 'assign', key, generation, deadlineMs, part, member, value, comparison };
     }
     case CODE.increment: {

@@ -5,9 +5,15 @@ import { compareTimestamps, covers, type Dot } from '../../base/dot.js';
 import { add, amountOf, subtract, valueOfAmount, type Amount } from './amount.js';
 import { joinEntries, NONE, unseen, type HasSeen, type Sides, type Stamp } from './stamp.js';
 
-/** The option of a ZADD that only raises, or only lowers, a score. The position is its code in a stored register, less one. */
-export const COMPARISONS = ['gt', 'lt'] as const;
+/**
+ * The option of a ZADD that only raises a score, only lowers it, or only adds a member. The position is its code in a stored
+ * register, less one.
+ */
+export const COMPARISONS = ['gt', 'lt', 'nx'] as const;
 export type Comparison = (typeof COMPARISONS)[number];
+
+/** Concurrent assignments count as if they had run in this order. */
+const SERIAL_ORDER = ['nx', undefined, 'gt', 'lt'] as const;
 
 export interface Assignment {
   readonly stamp: Stamp;
@@ -83,20 +89,22 @@ function scoreOf(value: Uint8Array): number {
 
 /** Whether `one` overrides `other`, which has the same comparison, or also none. */
 function overrides(one: Assignment, other: Assignment): boolean {
+  if (one.comparison === 'nx') return isLater(other, one);
   return one.comparison === undefined || scoreOf(one.value) === scoreOf(other.value)
     ? isLater(one, other)
     : passes(one, other);
 }
 
-/** Whether an assignment with a comparison would replace the score of `other`. */
+/** Whether an assignment without NX would replace the score of `other`. */
 function passes({ comparison, value }: Assignment, other: Assignment): boolean {
+  if (comparison === undefined) return true;
   return comparison === 'gt' ? scoreOf(value) > scoreOf(other.value) : scoreOf(value) < scoreOf(other.value);
 }
 
-/** The latest plain assignment, the highest GT and the lowest LT, as far as they exist. The others have no effect. */
+/** The first NX, the latest plain assignment, the highest GT and the lowest LT, as far as they exist. The others have no effect. */
 function decisiveOf(assignments: readonly Assignment[]): readonly Assignment[] {
   if (assignments.length < 2) return assignments;
-  return [undefined, ...COMPARISONS].flatMap((comparison) => {
+  return SERIAL_ORDER.flatMap((comparison) => {
     let best: Assignment | undefined;
     for (const each of assignments)
       if (each.comparison === comparison && (best === undefined || overrides(each, best))) best = each;
@@ -104,7 +112,6 @@ function decisiveOf(assignments: readonly Assignment[]): readonly Assignment[] {
   });
 }
 
-/** Concurrent assignments count as if those with a comparison had run last. */
 export function shownValue({ assignments, shares }: Register): Uint8Array {
   let shown: Assignment | undefined;
   for (const each of decisiveOf(assignments)) if (shown === undefined || passes(each, shown)) shown = each;

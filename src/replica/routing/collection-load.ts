@@ -1,7 +1,7 @@
 /** The commands that write a collection in chunks (commands/chunks.ts), whichever protocol asks for it. */
 import { KvorumError } from '../../base/errors/error.js';
 import { slotTagOf } from '../../base/hash-slot.js';
-import { loadCall, STAGING_PREFIX, type LoadOutcome, type LoadTarget } from '../../commands/chunks.js';
+import { COPY_LEVEL, loadCall, STAGING_PREFIX, type LoadOutcome, type LoadTarget } from '../../commands/chunks.js';
 import { isError } from '../../commands/replies.js';
 import { hasExpiringFields, isWhole, needsOrder, type CollectionChunk } from '../../kv/collections/chunk.js';
 import { PRIVATE_RECORDS_LEVEL } from '../../kv/feature-level.js';
@@ -45,6 +45,7 @@ export class CollectionLoad {
         keyBytes,
         valueBytes,
         ...(this.#target.isPrivate === true && { level: PRIVATE_RECORDS_LEVEL }),
+        ...(this.#target.isCopy === true && { level: COPY_LEVEL }),
       },
     };
   }

@@ -12,6 +12,7 @@ import { stringOf } from '../../commands/arguments.js';
 import { ELEMENT_PAGE_CALL, readElementPage } from '../../commands/element-page.js';
 import { readScript } from '../../commands/execute.js';
 import { EXPIRY_COUNT_CALL, runExpiryCountCall } from '../../commands/expiry-count.js';
+import { MEMORY_USAGE_CALL, readMemoryUsage } from '../../commands/memory-usage.js';
 import { readCall } from '../../commands/read.js';
 import { ALL_CALLS, storableKeys } from '../../commands/table.js';
 import type { Reply } from '../../commands/types.js';
@@ -49,6 +50,8 @@ export function runReadCall(
   if (call.name === SUPPLY_CALL) return runSupplyCall(reader, call.args);
   if (call.name === EXPIRY_COUNT_CALL) return runExpiryCountCall(reader, call.args);
   if (call.name === ELEMENT_PAGE_CALL) return readElementPage(reader, call.args);
+  if (call.name === MEMORY_USAGE_CALL)
+    return readMemoryUsage(reader, stringOf(call.args[0]), Number(stringOf(call.args[1])));
   if (call.name === 'eval_ro' || call.name === 'fcall_ro') {
     const failure = scriptsFailure();
     if (failure !== null) return { error: `${failure.spec.resp} ${failure.message}` };

@@ -1,6 +1,6 @@
 import t from 'tap';
 import { limitsOf } from '../../../src/commands/budget.js';
-import { keyOfCursor } from '../../../src/commands/key-iteration.js';
+import { cursorOf, scanCursors } from '../../../src/commands/scan-cursors.js';
 import type { KvState } from '../../../src/kv/state.js';
 import { CollectionState } from '../../fixtures/collection-state.js';
 import { call, script } from '../../fixtures/replica/scripts.js';
@@ -28,13 +28,10 @@ function pageOf(state: KvState, cursor: string, ...options: readonly string[]): 
   return runAtLeader(state, script(source, cursor, ...options), LIMITS) as Page;
 }
 
-/** Evicts a cursor, so that this replica knows it no better than another one does. */
-function forget(cursor: string): void {
-  const state = stateWith(namesOf('', 2500).flatMap((name) => [name, name + 'x'.repeat(1000)]));
-  // Each scan is left unfinished, at a key of its own.
-  const source = `for n = 0, 2499 do redis.call('scan', 0, 'count', 1, 'match', string.format('%06d*', n)) end`;
-  runAtLeader(state, script(source), LIMITS);
-  if (keyOfCursor(Number(cursor)) !== undefined) throw new Error('the cursor is still known');
+/** The cursor that another replica has returned for a key. */
+function foreign(key = ''): string {
+  if (scanCursors.find(cursorOf(key)) !== undefined) throw new Error('the cursor is known');
+  return String(cursorOf(key));
 }
 
 t.test('a script deletes more keys by pattern than unpack takes', async (t) => {
@@ -68,23 +65,22 @@ t.test('a cursor continues in a later script, and each key is returned once', as
   );
   t.equal(pages.flat().join(), names.join());
   t.equal(pageOf(state, '0')[1].length, 10, 'the default COUNT');
-  t.matchStrict(runAtLeader(state, call('scan', '7')), { error: /^ERR invalid cursor/ });
+  t.strictSame(pageOf(state, '344')[1], names.slice(0, 10), 'a cursor of Redis begins again');
 });
 
 t.test('a replica that does not know a cursor finds its key, or starts over if that is gone', async (t) => {
   const names = namesOf('a', 30);
   const state = stateWith(names);
-  const [cursor] = pageOf(state, '0');
-  forget(cursor);
-  const [next, second] = pageOf(state, cursor);
-  t.strictSame(second, names.slice(10, 20));
-  runAtLeader(state, call('del', names[20] as string));
-  forget(next);
-  t.strictSame(pageOf(state, next)[1], names.slice(0, 10));
+  t.strictSame(pageOf(state, foreign(names[10]))[1], names.slice(10, 20));
+  runAtLeader(state, call('del', names[25] as string));
+  t.strictSame(pageOf(state, foreign(names[25]))[1], names.slice(0, 10));
 });
 
 t.test('among more than 100,000 keys, SCAN reads a page and KEYS all', async (t) => {
   const state = stateWith(namesOf('k', 101_001));
   t.strictSame(pageOf(state, '0', 'count', '2')[1], ['k000000', 'k000001']);
   t.strictSame(runAtLeader(state, script('return redis.call("keys", "*101000")'), LIMITS), ['k101000']);
+  t.strictSame(pageOf(state, foreign('k100900'), 'count', '1')[1], ['k000000'], 'a far cursor begins again');
+  scanCursors.advance(0, 'k100800');
+  t.strictSame(pageOf(state, foreign('k100830'))[1][0], 'k100830', 'unless it is a few pages beyond a recent one');
 });

@@ -45,7 +45,8 @@ t.test('pipelined OBJECT IDLETIMEs share their requests to the peers, and preced
   t.strictSame(await replies, ['+OK', ':0', ':0', ':1']);
 });
 
-t.test('OBJECT IDLETIME answers without a replica that is down', async (t) => {
+t.test('OBJECT IDLETIME calls no key idle while a replica is down, whose clients may have used it', async (t) => {
+  await until('an idle key', async () => (await idleSeconds('default', 'unused')) >= 1);
   await cluster.kill((await cluster.agreedLeader()) === 'n3' ? 'n2' : 'n3');
-  t.matchStrict((await cleaner('SELECT default', 'OBJECT IDLETIME unused'))[1], /^:\d+$/);
+  t.equal(await idleSeconds('default', 'unused'), 0);
 });

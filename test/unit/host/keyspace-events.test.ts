@@ -157,3 +157,14 @@ t.test('MOVE publishes move_from and move_to', async (t) => {
   for (const { heard } of source) t.strictSame(heard, ['move_from', 'move_from']);
   for (const { heard } of destination) t.strictSame(heard, ['move_to', 'move_to']);
 });
+
+t.test('COPY to another database publishes copy_to', async (t) => {
+  const cluster = await start(t, {}, 'Kg$');
+  const destination = await subscribeAll(cluster, '__keyspace@1__:*');
+  const writer = new ScriptClient(cluster.node('n1'));
+  await writer.all('SET a 1 EX 100', 'RPUSH b 1');
+  const copies = ['COPY a a DB 1', 'COPY b b DB 1', 'COPY a b DB 1', 'COPY b a DB 1', 'COPY a b DB 1 REPLACE'];
+  t.strictSame(await writer.all(...copies), [':1', ':1', ':0', ':0', ':1']);
+  await cluster.sleep(SETTLE_MS);
+  for (const { heard } of destination) t.strictSame(heard, ['copy_to', 'copy_to', 'copy_to']);
+});

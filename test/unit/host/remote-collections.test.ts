@@ -24,6 +24,8 @@ const EXPECTED: readonly (readonly [line: string, reply: RegExp])[] = [
   [`LCS {a}small ${ELSEWHERE}`, /^-ERR The specified keys must contain string values/],
   ['OBJECT ENCODING {a}large', /^\$9\r\nhashtable/],
   ['MEMORY USAGE {a}large', /^:\d{5}\r/],
+  ['MEMORY USAGE {a}uneven SAMPLES 0', /^:9\d{5}\r/],
+  ['MEMORY USAGE {a}none', /^\$-1/],
   ['SCAN 0 COUNT 100 TYPE set', /\*2\r\n\$8\r\n\{a\}large\r\n\$8\r\n\{a\}small/],
   [`SUNION {a}small ${ELSEWHERE}`, /^-CROSSSLOT /],
   [`SMOVE {a}small ${ELSEWHERE} 7`, /^-CROSSSLOT /],
@@ -50,6 +52,7 @@ t.test('every replica gives the same replies, from the first command of a new cl
   await untilReady(cluster.nodes);
   t.equal(await first, ':101\r\n');
   t.equal(await clients[1]?.ask('SADD', '{a}small', '7', '8'), ':2\r\n');
+  t.equal(await clients[1]?.ask('RPUSH', '{a}uneven', ...MEMBERS, 'x'.repeat(900_000)), ':101\r\n');
   for (const [at, client] of clients.entries()) {
     for (const [line, reply] of EXPECTED)
       t.matchStrict(await client.ask(...line.split(' ')), reply, `n${at + 1}: ${line}`);

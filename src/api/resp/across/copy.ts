@@ -6,6 +6,8 @@ import { KvorumError } from '../../../base/errors/error.js';
 import type { Scheduler } from '../../../base/scheduler.js';
 import {
   abandoning,
+  COPY_LEVEL,
+  copyStringCall,
   LOAD_ID_MAX,
   readChunkCall,
   readChunkOf,
@@ -13,6 +15,7 @@ import {
   type ReadPlace,
 } from '../../../commands/chunks.js';
 import { isError } from '../../../commands/replies.js';
+import { valueSizeError } from '../../../commands/table.js';
 import type { Command, CommandResult, KeyString, KvReader } from '../../../kv/types.js';
 import type { Consistency, Keyspace, ReadWaiter, Router } from '../../../replica/router.js';
 import { CollectionLoad, collectionsRefusal, loadOutcomeOf } from '../../../replica/routing/collection-load.js';
@@ -71,6 +74,11 @@ function copyOf(reader: KvReader, key: KeyString): Found | 'collection' | null {
  */
 type Copied = Revision | null | 'changed';
 
+/** Until the cluster has COPY_LEVEL, a copy is written, and published, like a SET or a RESTORE. */
+function hasCopyCalls({ isPrivate, router }: Route): boolean {
+  return isPrivate !== true && (router.featureLevel?.current ?? 0) >= COPY_LEVEL;
+}
+
 export async function copyOnce(route: Route, write: Write): Promise<Copied> {
   const { checkRights, consistency, from, key, replaces, router, target, to } = route;
   const found = await readOf(from, consistency, { keys: [key] }, (reader) => copyOf(reader, key));
@@ -85,6 +93,15 @@ export async function copyOnce(route: Route, write: Write): Promise<Copied> {
     const failure = replies.find(isError);
     if (failure !== undefined) throw new KvorumError('internal', failure.error);
     return held === false ? null : revision;
+  }
+  if (hasCopyCalls(route)) {
+    const tooLarge = valueSizeError(value.length, to.limits);
+    if (tooLarge !== null) throw tooLarge;
+    const { keyBytes, valueBytes } = to.limits;
+    const list = [copyStringCall(target, value, replaces, expiresAtMs)];
+    const { replies } = await write({ operations: [], calls: { list, keyBytes, valueBytes, level: COPY_LEVEL } }, true);
+    if (isError(replies?.[0])) throw new KvorumError('bad_request', replies[0].error.replace(/^ERR /, ''));
+    return replies?.[0] === 1 ? revision : null;
   }
   const options = {
     ...(expiresAtMs !== undefined && { expiresAtMs }),
@@ -118,7 +135,8 @@ async function copyCollection(route: Route, write: Write): Promise<Copied> {
   const { type } = chunk;
   const refusal = collectionsRefusal(to, [chunk]);
   if (refusal !== null) throw refusal;
-  const load = new CollectionLoad(router, to, { key: target, id: loadIdOf(router), replaces, isPrivate });
+  const isCopy = hasCopyCalls(route);
+  const load = new CollectionLoad(router, to, { key: target, id: loadIdOf(router), replaces, isPrivate, isCopy });
   let mayBeStaged = false;
   try {
     for (let index = 0; chunk !== null; index++) {

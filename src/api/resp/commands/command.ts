@@ -74,7 +74,7 @@ export interface ReadCommand<State, Found> extends CommandFacts {
   /** Returns a replacement if one read cannot answer the request, as in a keyspace that is too large to read in one turn. */
   inSteps?(client: Client, request: Request): LaterCommand | null;
   /** The call to run on a replica that holds the partition. Its reply replaces the result of `look`. */
-  call?(state: State): CallRequest;
+  call?(state: State): CallRequest | undefined;
   /** The keys that `look` reads, for a read that is repeated when its request is gone. Required if it has any. */
   keysIn?(state: State): readonly KeyString[];
   /** The keys of a transaction that runs as this read. Its request, EXEC, names none. */

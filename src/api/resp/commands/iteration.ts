@@ -1,6 +1,6 @@
 /**
  * KEYS, SCAN, RANDOMKEY and DBSIZE as plain requests. Unlike their definitions in src/commands, which run within one
- * transaction, these keep cursors and read a large keyspace in slices, so that other clients are served in between.
+ * transaction, these read a large keyspace in slices, so that other clients are served in between.
  */
 import { randomInt } from 'node:crypto';
 import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
@@ -9,9 +9,9 @@ import { LIMITS } from '../../../base/limits.js';
 import { createPrng } from '../../../base/prng.js';
 import { drawOccupant, joinSeats } from '../../../base/seats.js';
 import { sleep } from '../../../base/timers.js';
-import { keyOfCursor } from '../../../commands/key-iteration.js';
 import { candidates, KEYS_BYTES_MAX, matchingKeys, parseScan, typeOf } from '../../../commands/matching.js';
 import { isError } from '../../../commands/replies.js';
+import { cursorOf, isOwnCursor, scanCursors } from '../../../commands/scan-cursors.js';
 import { callNamed } from '../../../commands/table.js';
 import type { KeyString, KvReader, ScanOptions } from '../../../kv/types.js';
 import type { Consistency, Keyspace } from '../../../replica/router.js';
@@ -23,12 +23,11 @@ import type { ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
 import { readOf } from '../keyspace-promises.js';
 import { checkRightsKept } from '../rights.js';
-import type { ScanCursors } from '../scan-cursors.js';
 import { readAs } from '../semisync.js';
 import { ownPartitions } from '../shards.js';
 import { readCommand, type CommandFacts, type LaterCommand, type RespCommand } from './command.js';
 import { findKeys } from './key-listing.js';
-import { pagesOf, SLICE_KEYS, tooManyKeys, type SlicedRead } from './key-slices.js';
+import { pagesOf, scopeOf, SLICE_KEYS, tooManyKeys, type SlicedRead } from './key-slices.js';
 
 /** The most keys that one RANDOMKEY reads. */
 const SAMPLE_KEYS = 5000;
@@ -59,9 +58,8 @@ function writeKeys(out: ReplyWriter, keys: readonly KeyString[] | KvorumError): 
 interface ScanState {
   /** The cursor in the request. */
   readonly from: number;
-  readonly cursors: ScanCursors;
-  /** The keyspace's name, followed by the scanned partitions if they are a subset. */
-  readonly keyspace: string;
+  /** The scanned partitions, if they are a subset. */
+  readonly scope: string;
   readonly start: KeyString;
   readonly pattern: string | null;
   readonly count: number;
@@ -74,10 +72,10 @@ interface Scanned {
   readonly keys: readonly KeyString[];
 }
 
-/** An unknown cursor is refused, because continuing anywhere else could skip keys. */
-const UNKNOWN_CURSOR = new Refusal(
-  'ERR invalid cursor: it is too old, or of another replica or keyspace, or of before a restart. Begin again with 0',
-);
+/** An unknown cursor begins again, because continuing anywhere else could skip keys. */
+function startOf(cursor: number, scope: string, key: KeyString | undefined): KeyString {
+  return key !== undefined && cursorOf(key, scope) === cursor ? key : '';
+}
 
 /** SCAN cursor [MATCH pattern] [COUNT count] [TYPE type] */
 function prepareScan(request: Request, client: Client): ScanState | Refusal {
@@ -86,17 +84,12 @@ function prepareScan(request: Request, client: Client): ScanState | Refusal {
   const { count, cursor, pattern, type } = asked;
   const tooLong = checkPattern(pattern?.length ?? 0);
   if (tooLong !== null) return tooLong;
-  const keyspace = keyspaceOf(client);
   // A scan cannot go on when the replica has become the master of other partitions.
-  const name = [keyspace.name, ...(ownPartitions(client.server, keyspace)?.partitions ?? [])].join(' ');
-  const { scans } = client.server;
-  const start = cursor === 0 ? '' : (scans.find(cursor, name) ?? keyOfCursor(cursor));
-  if (start === undefined) return UNKNOWN_CURSOR;
+  const scope = ownPartitions(client.server, keyspaceOf(client))?.partitions.join() ?? '';
   return {
     from: cursor,
-    cursors: scans,
-    keyspace: name,
-    start,
+    scope,
+    start: startOf(cursor, scope, scanCursors.find(cursor)),
     pattern,
     count: Math.min(Number(count), pagePerMatch(pattern ?? '*').limit),
     type,
@@ -118,13 +111,40 @@ function pageOf({ count, pattern, start }: ScanState): ScanOptions {
 
 /** SCAN proceeds in key order, so a key that exists throughout is returned exactly once. */
 function scan(reader: KvReader, state: ScanState): Scanned {
-  const { cursors, from, keyspace, pattern, type } = state;
+  const { from, pattern, scope, type } = state;
   const { items, next } = reader.scan(pageOf(state));
   const keys = items.filter(([, item]) => type === null || typeOf(item) === type).map(([key]) => key);
-  if (next === null) cursors.pass(from);
   return {
-    cursor: next === null ? 0 : cursors.add(keyspace, next, from),
+    cursor: scanCursors.advance(from, next, scope),
     keys: pattern === null ? keys : keys.filter(globMatcher(pattern)),
+  };
+}
+
+function writeScanned(out: ReplyWriter, { cursor, keys }: Scanned): void {
+  out.array(2);
+  out.text(String(cursor));
+  writeKeys(out, keys);
+}
+
+/** SCAN asks the peers for a cursor that this replica does not know. */
+function scanFromPeer(facts: CommandFacts): (client: Client, request: Request) => LaterCommand | null {
+  return (client, request) => {
+    const cursor = Number(request.byteString(1));
+    if (!isOwnCursor(cursor) || scanCursors.find(cursor) !== undefined) return null;
+    const asked = prepareScan(request, client);
+    if (asked instanceof Refusal) return null;
+    const keyspace = keyspaceOf(client);
+    const run: LaterCommand['run'] = async () => {
+      const consistency = readAs({ keyspace, readOnly: client.readOnly, server: client.server });
+      if (consistency instanceof Refusal) return (out) => out.error(consistency.message);
+      const [level, options] = scopeOf(slicedRead(client, keyspace, consistency));
+      const state = { ...asked, start: startOf(cursor, asked.scope, await client.server.router.peerCursor(cursor)) };
+      const page = { ...options, range: pageOf(state), keysOnly: true as const };
+      const scanned = await readOf(keyspace, level, page, (reader) => scan(reader, state));
+      checkRightsKept(client);
+      return (out) => writeScanned(out, scanned);
+    };
+    return { ...facts, kind: 'later', run };
   };
 }
 
@@ -252,6 +272,7 @@ function sizeWhenCounted(facts: CommandFacts): (client: Client) => LaterCommand 
 }
 
 const KEYS = callNamed('keys');
+const SCAN = callNamed('scan');
 const RANDOMKEY = callNamed('randomkey');
 const DBSIZE = callNamed('dbsize');
 
@@ -266,16 +287,13 @@ export const ITERATION_COMMANDS: readonly RespCommand[] = [
     answer: writeKeys,
   }),
   readCommand<ScanState, Scanned>({
-    ...callNamed('scan'),
+    ...SCAN,
     kind: 'read',
+    inSteps: scanFromPeer(SCAN),
     prepare: prepareScan,
     range: pageOf,
     look: scan,
-    answer: (out, { cursor, keys }) => {
-      out.array(2);
-      out.text(String(cursor));
-      writeKeys(out, keys);
-    },
+    answer: writeScanned,
   }),
   readCommand<null, KeyString | null>({
     ...RANDOMKEY,

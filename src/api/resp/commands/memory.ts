@@ -1,4 +1,6 @@
-import { memoryUsage, readFrom, samplesOf } from '../../../commands/memory-usage.js';
+import { latin1ToBytes } from '../../../../native-like/bytes/index.js';
+import { MEMORY_USAGE_CALL, MEMORY_USAGE_LEVEL, readMemoryUsage, samplesOf } from '../../../commands/memory-usage.js';
+import { isError, type ErrorReply } from '../../../commands/replies.js';
 import { integer, key, optional } from '../../../commands/syntax.js';
 import { statusOf } from '../../../replica/routing/keyspace-admin.js';
 import type { Client } from '../client.js';
@@ -9,14 +11,15 @@ import type { Request } from '../request.js';
 import { readCommand, type LocalCommand } from './command.js';
 import { container, type Subcommand } from './subcommands.js';
 
-type Usage = readonly [key: string, samples: number];
+type Usage = readonly [key: string, samples: number, asksHolder: boolean];
 
-function parseUsage(request: Request): Usage | Refusal {
+function parseUsage(request: Request, { server }: Client): Usage | Refusal {
   const samples = samplesOf(request.shortLivedArguments());
-  return typeof samples === 'number' ? [request.byteString(2), samples] : Refusal.ofReply(samples);
+  const asksHolder = (server.router.featureLevel?.current ?? 0) >= MEMORY_USAGE_LEVEL;
+  return typeof samples === 'number' ? [request.byteString(2), samples, asksHolder] : Refusal.ofReply(samples);
 }
 
-const USAGE = readCommand<Usage, number | null>({
+const USAGE = readCommand<Usage, number | ErrorReply | null>({
   name: 'memory',
   kind: 'read',
   arity: -3,
@@ -28,12 +31,12 @@ const USAGE = readCommand<Usage, number | null>({
   summary: 'Estimate the memory usage of a key',
   prepare: parseUsage,
   keysIn: ([key]) => [key],
-  look: (reader, [key, samples]) => {
-    const item = reader.get(key, true);
-    return item === undefined ? null : memoryUsage(readFrom(reader), key, item, samples);
-  },
+  call: ([key, samples, asksHolder]) =>
+    asksHolder ? { name: MEMORY_USAGE_CALL, args: [key, String(samples)].map(latin1ToBytes) } : undefined,
+  look: (reader, [key, samples]) => readMemoryUsage(reader, key, samples),
   answer: (out, bytes) => {
     if (bytes === null) out.nil();
+    else if (isError(bytes)) out.error(bytes.error);
     else out.integer(bytes);
   },
 });

@@ -114,7 +114,7 @@ export class MergeExecutor {
       keepsEvents: true,
       onProgress: keepAlive,
       limits: options.limits(),
-      open: (below, staging) => new RecordingTransaction(below, staging, recorder),
+      open: (below, staging) => new RecordingTransaction(below, staging, recorder, options.level()),
     };
   }
 

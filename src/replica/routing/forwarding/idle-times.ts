@@ -1,22 +1,12 @@
-/**
- * The idle time of a key at the other replicas, each of which records only the uses by its own clients. The question is
- * a read of no group.
- */
-import { latin1ToBytes } from '../../../../native-like/bytes/index.js';
+/** The idle time of a key at the other replicas, each of which records only the uses by its own clients. */
 import type { ReplicaId, Revision } from '../../../base/brand.js';
 import { stringOf } from '../../../commands/arguments.js';
 import type { CallRequest, CommandResult } from '../../../kv/types.js';
-import type { AttemptOutcome } from './attempts.js';
-import type { Forwarder } from './forwarder.js';
-import { encodeRequest, NO_GROUP } from './request.js';
+import { askPeer, type Asker } from './peer-question.js';
 
 /** The arguments of this call are the keyspace's name, and the `useHashOf` each key in decimal. */
 export const IDLE_TIME_CALL = 'idle-time';
-/** A hung peer delays OBJECT IDLETIME by this long. */
-const TIMEOUT_MS = 1000;
 const HASHES_MAX = 256;
-
-type Asker = Pick<Forwarder, 'askOne'>;
 
 /** The seconds since this replica's clients have used a key; undefined if the replica does not know the keyspace. */
 export type IdleSeconds = (keyspace: string, hash: number) => number | undefined;
@@ -27,19 +17,19 @@ export function answerIdleTime({ args }: CallRequest, idleSeconds: IdleSeconds |
   return { revision: 0 as Revision, operations: [], error: null, duplicate: false, replies };
 }
 
-/** Resolves to a peer's idle time for each hash, or to Infinity where it reports none. */
-async function askPeer(
+/**
+ * Resolves to a peer's idle time for each hash, or to Infinity where it has none. The clients of a peer that does not answer
+ * may have used any key just now, so its idle times are 0.
+ */
+async function idleTimesAt(
   forwarder: Asker,
   peer: ReplicaId,
   keyspace: string,
   hashes: readonly number[],
 ): Promise<number[]> {
-  const call = { name: IDLE_TIME_CALL, args: [keyspace, ...hashes.map(String)].map(latin1ToBytes) };
-  const body = encodeRequest({ kind: 'read', consistency: 'stale', options: { call } });
-  const outcome = await new Promise<AttemptOutcome>((end) => forwarder.askOne(NO_GROUP, peer, body, end, TIMEOUT_MS));
-  const replies = typeof outcome !== 'string' && outcome.kind === 'result' ? outcome.result.replies : undefined;
+  const replies = await askPeer(forwarder, peer, IDLE_TIME_CALL, [keyspace, ...hashes.map(String)]);
   return hashes.map((_, at) => {
-    const reply = replies?.[at];
+    const reply = replies === undefined ? 0 : replies[at];
     return typeof reply === 'number' ? reply : Infinity;
   });
 }
@@ -78,6 +68,6 @@ export class IdleTimes {
   async #send(keyspace: string, hashes: readonly number[]): Promise<number[][]> {
     await this.#nextTurn();
     if (this.#open.get(keyspace)?.hashes === hashes) this.#open.delete(keyspace);
-    return Promise.all(this.#peers().map((peer) => askPeer(this.#forwarder, peer, keyspace, hashes)));
+    return Promise.all(this.#peers().map((peer) => idleTimesAt(this.#forwarder, peer, keyspace, hashes)));
   }
 }

@@ -38,6 +38,7 @@ import { localConsistency, wakesNobody } from '../supply.js';
 import { encodeAnswer, type EncodableAnswer } from './answer.js';
 import { HeldReads } from './held-reads.js';
 import { answerIdleTime, IDLE_TIME_CALL, type IdleSeconds } from './idle-times.js';
+import { answerCursor, CURSOR_CALL } from './peer-cursors.js';
 import { stateOf } from './partial-state.js';
 import { encodePlainPutAnswer } from './plain-write.js';
 import { decodeRequest, NO_GROUP, type ForwardedRead, type ForwardedWrite } from './request.js';
@@ -130,8 +131,10 @@ export class ForwardedRequests {
       isWrite = request.kind === 'write';
       if (isWrite) this.openWrites++;
       if (request.kind === 'api') return this.#serveApi(from, request, answer);
-      if (request.kind === 'read' && group === NO_GROUP && request.options.call?.name === IDLE_TIME_CALL)
-        return answer.onResult(0, answerIdleTime(request.options.call, this.#host.idleSeconds));
+      const question = request.kind === 'read' && group === NO_GROUP ? request.options.call : undefined;
+      if (question?.name === IDLE_TIME_CALL)
+        return answer.onResult(0, answerIdleTime(question, this.#host.idleSeconds));
+      if (question?.name === CURSOR_CALL) return answer.onResult(0, answerCursor(question));
       if (group === NO_GROUP)
         return answer.fail(new KvorumError(this.#host.isCatchingUp?.() === true ? 'starting' : 'not_member'));
       const keyspace = this.#host.ownGroup(group);

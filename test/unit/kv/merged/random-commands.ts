@@ -5,8 +5,8 @@ const LINES = {
   string:
     'incrby K N|incrby K N|incrbyfloat K N.1|set K N|set K N px N00|set K N keepttl|getex K persist|set K x|set K L',
   hash: 'hincrby K M N|hincrby K M N|hset K M N M N|hset K M L|hdel K M|hincrbyfloat K M 0.N',
-  set: 'sadd K M M|sadd K L|srem K M|smove K K M|sunionstore K K K',
-  zset: 'zincrby K N.3 M|zincrby K N M|zadd K N M N L|zrem K M|zremrangebyrank K 0 0|zadd K inf M',
+  set: 'sadd K M M|sadd K L|srem K M|sunionstore K K K',
+  zset: 'zincrby K N.3 M|zincrby K N M|zadd K N M N L|zrem K M|zremrangebyrank K 0 0|zadd K inf M|zadd K nx N M N L|zadd K gt N M',
   sketch: 'pfadd K NN NN|pfmerge K K',
 };
 const GENERIC =

@@ -1,6 +1,6 @@
 /** The outcome of concurrent commands, and the size of what they leave. */
 import t from 'tap';
-import { FORMAT_LEVEL, MERGE_LEVEL } from '../../../../src/kv/feature-level.js';
+import { FIRST_WRITER_LEVEL, FORMAT_LEVEL, MERGE_LEVEL } from '../../../../src/kv/feature-level.js';
 import { Group, Member } from './members.js';
 
 /** What all have seen, what `a` and then `b` run without seeing each other, a read, and its reply. `b` wins ties. */
@@ -52,15 +52,38 @@ const COMPARING = ['zadd k 5 m', 'get k'].flatMap((before) =>
   ]),
 );
 
-t.test('a condition that cannot merge is refused', async (t) => {
+/** Both members add the member. Their clocks tie, so `a` is the first writer. */
+const ADDING = ['zadd k 5 other', 'get k'].flatMap((before) =>
+  [
+    ['zadd k nx 7 m', 'zadd k nx 3 m', '7'],
+    ['zadd k nx 3 m', 'zadd k nx incr 7 m', '3'],
+    ['zadd k 3 m', 'zadd k nx 7 m', '3'],
+    ['zadd k nx 7 m', 'zadd k 3 m', '3'],
+    ['zadd k gt 3 m', 'zadd k nx 7 m', '7'],
+    ['zadd k lt 3 m', 'zadd k nx 7 m', '3'],
+    ['zincrby k 2 m', 'zadd k nx 7 m', '9'],
+    ['zadd k nx 3 m; zrem k m', 'zadd k nx 7 m', '7'],
+    ['geoadd k nx 0 0 m', 'geoadd k nx 9 9 m', '3377699720527872'],
+  ].map(([atA = '', atB = '', expected]) => [before, atA, atB, 'zscore k m', expected] as const),
+);
+
+t.test('a condition or a claim that cannot merge is refused', async (t) => {
   const [member] = new Group().members;
-  for (const line of ['zadd k nx 1 m', 'zadd k gt xx 1 m', 'zadd k incr nx 1 m', 'geoadd k xx 1 1 m', 'pexpire k 9 lt'])
-    t.throws(() => member.run(line), /with (NX|XX|LT) needs one order/, line);
+  for (const line of ['zadd k gt xx 1 m', 'geoadd k xx 1 1 m', 'pexpire k 9 lt'])
+    t.throws(() => member.run(line), /with (XX|LT) needs one order/, line);
+  t.throws(() => member.run('smove k j m'), /SMOVE needs one order/);
+  for (const line of ['copy k replace', 'restore replace 0 payload'])
+    t.throws(() => member.run(line), /(COPY|RESTORE) without REPLACE needs one order/, line);
 });
 
-for (const timeline of [...TIMELINES, ...COMPARING]) {
+t.test('NX waits for the feature level at which every member can apply it', async (t) => {
+  const [member] = new Group(FIRST_WRITER_LEVEL - 1).members;
+  t.throws(() => member.run('zadd k nx 1 m'), /Until every replica runs version 0\.11, ZADD with NX/);
+});
+
+for (const timeline of [...TIMELINES, ...COMPARING, ...ADDING]) {
   const [before, atA, atB, read, expected] = timeline;
-  const levelMin = COMPARING.some((each) => each === timeline) ? FORMAT_LEVEL : 0;
+  const levelMin = TIMELINES.some((each) => each === timeline) ? 0 : FORMAT_LEVEL;
   t.test(`after ${before}: ${atA} beside ${atB}`, async (t) => {
     for (const [way, level] of WAYS.filter(([, each]) => each >= levelMin)) {
       const group = new Group(level);

@@ -1,5 +1,6 @@
 /** The updates that each command of the simulated clients makes, given the values at its replica. */
 import { assertDefined } from '../../../../base/assert.js';
+import type { Comparison } from '../../../../kv/merged/register.js';
 import type { Operation } from '../../../../kv/types.js';
 import type { MergeCommand } from '../../../../replica/groups/leaderless/merge-executor.js';
 import { textOf, type Words } from '../../clients/collection-calls.js';
@@ -42,18 +43,12 @@ const RULES: Readonly<Record<string, Rule>> = {
   hset: (view, key, [field = '', value = '']) => assign(view, key, 'hash', field, value),
   sadd: (view, key, members) => members.forEach((member) => assign(view, key, 'set', member, '')),
   zadd: (view, key, [first = '', ...rest]) =>
-    first === 'gt' || first === 'lt'
+    first === 'gt' || first === 'lt' || first === 'nx'
       ? assignIf(view, key, first, rest)
       : assign(view, key, 'zset', rest[0] ?? '', first),
   hdel: (view, key, fields) => remove(view, key, 'hash', fields),
   srem: (view, key, members) => remove(view, key, 'set', members),
   zrem: (view, key, members) => remove(view, key, 'zset', members),
-  smove: (view, key, [to = '', member = '']) => {
-    if (!admits(view, to, 'set') || !admits(view, key, 'set') || view.key(key).value?.elements.has(member) !== true)
-      return;
-    remove(view, key, 'set', [member]);
-    assign(view, to, 'set', member, '');
-  },
   pfadd: count,
   pexpire: (view, key, [ttlMs]) =>
     Number(ttlMs) > 0 ? renew(view, key, view.ttlStartMs + Number(ttlMs)) : del(view, key),
@@ -134,10 +129,11 @@ function increment(
   view.key(key).write({ kind: 'increment', type, element, amount: Number(amount) });
 }
 
-function assignIf(view: View, key: string, comparison: 'gt' | 'lt', [value = '', element = '']: Words): void {
+function assignIf(view: View, key: string, comparison: Comparison, [value = '', element = '']: Words): void {
   const shown = view.key(key).value?.elements.get(element);
   const passes =
-    shown === undefined || (comparison === 'gt' ? Number(value) > Number(shown) : Number(value) < Number(shown));
+    shown === undefined ||
+    { gt: Number(value) > Number(shown), lt: Number(value) < Number(shown), nx: false }[comparison];
   if (admits(view, key, 'zset') && passes)
     view.key(key).write({ kind: 'assign', type: 'zset', element, value, comparison });
 }

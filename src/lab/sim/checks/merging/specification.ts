@@ -88,7 +88,7 @@ function elementsOf(data: readonly Datum[]): ReadonlyMap<string, string> {
   return elements;
 }
 
-/** The latest plain assignment, raised by each ZADD GT, and then lowered by each ZADD LT. */
+/** The latest plain assignment or else the first ZADD NX, raised by each ZADD GT, and then lowered by each ZADD LT. */
 function assignedBy(writes: readonly Datum[]): string | undefined {
   const compared = only(writes, 'assign').filter(({ change }) => change.comparison !== undefined);
   const plain = latest(only(writes, 'set', 'assign').filter((each) => !compared.some((other) => other === each)))
@@ -96,7 +96,11 @@ function assignedBy(writes: readonly Datum[]): string | undefined {
   if (compared.length === 0) return plain ?? undefined;
   const scores = (comparison: string): number[] =>
     compared.filter(({ change }) => change.comparison === comparison).map(({ change }) => Number(change.value));
-  const raised = [...(plain === undefined ? [] : [Number(plain)]), ...scores('gt')];
+  const [first] = compared
+    .filter(({ change }) => change.comparison === 'nx')
+    .toSorted((a, b) => compareTimestamps(a.stamp, b.stamp) || (a.change.value < b.change.value ? -1 : 1));
+  const base = plain ?? first?.change.value;
+  const raised = [...(base === undefined ? [] : [Number(base)]), ...scores('gt')];
   return String(Math.min(...(raised.length === 0 ? [] : [Math.max(...raised)]), ...scores('lt')));
 }
 

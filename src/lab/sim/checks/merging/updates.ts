@@ -32,7 +32,7 @@ export type Change =
   /** A put or delete by the rules from before a switch. */
   | { readonly kind: 'item'; readonly value: string | null; readonly deadline: number }
   | { readonly kind: 'deadline'; readonly deadline: number }
-  | (Element & { readonly kind: 'assign'; readonly value: string; readonly comparison?: 'gt' | 'lt' })
+  | (Element & { readonly kind: 'assign'; readonly value: string; readonly comparison?: 'gt' | 'lt' | 'nx' })
   | (Element & { readonly kind: 'increment'; readonly amount: number })
   | (Element & { readonly kind: 'remove' })
   /** A PFADD, which creates a sketch if it has seen none. */

@@ -107,6 +107,7 @@ export class MergingRequests {
           ['zincrby', key, amount, 'a'],
           ['zadd', key, String(this.#prng.between(1, 3)), element],
           ['zadd', key, pick(this.#prng, ['gt', 'gt', 'lt']), String(this.#prng.between(1, 9)), element],
+          ['zadd', key, 'nx', String(this.#prng.between(1, 9)), element],
         ];
       default:
         return unreachable(type);
@@ -119,7 +120,7 @@ export class MergingRequests {
       return [
         ['rename', key, other],
         ['copy', key, other, 'replace'],
-        type === 'set' ? ['smove', key, other, this.#element()] : ['del', key, other],
+        ['del', key, other],
       ];
     }
     if (type === 'hyperloglog' || chance(prng, 0.3)) return [['del', key]];

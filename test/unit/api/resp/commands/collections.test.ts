@@ -128,6 +128,30 @@ t.test('MEMORY USAGE with SAMPLES 0 counts elements of very unequal sizes', asyn
   }
 });
 
+t.test('MEMORY USAGE extrapolates from as many elements as SAMPLES names', async (t) => {
+  const { client } = await openRespSession(t);
+  const members = Array.from({ length: 1000 }, (_, at) => `m${at}`.padEnd(at % 200 === 150 ? 200_000 : 0, 'x'));
+  await client.ask('RPUSH', 'list', ...members);
+  await client.ask('SADD', 'set', ...members);
+  await client.ask('HSET', 'hash', ...members.flatMap((member, at) => [`f${at}`, member]));
+  await client.ask('ZADD', 'zset', ...members.flatMap((member) => ['1', member]));
+  for (const member of members) await client.ask('XADD', 'stream', '*', 'f', member);
+  for (const key of ['list', 'set', 'hash', 'zset', 'stream']) {
+    const bytes = Number((await client.ask('MEMORY', 'USAGE', key, 'SAMPLES', '990')).slice(1));
+    t.ok(bytes > 750_000 && bytes < 2_200_000, `${key}: ${bytes} bytes`);
+  }
+});
+
+t.test('HSCAN, SSCAN and ZSCAN begin again at a cursor that is no position', async (t) => {
+  const { client } = await openRespSession(t);
+  const members = Array.from({ length: 600 }, (_, at) => `m${at}`);
+  await client.ask('SADD', 's', ...members);
+  await client.ask('HSET', 'h', ...members.flatMap((member) => [member, '1']));
+  await client.ask('ZADD', 'z', ...members.flatMap((member) => ['1', member]));
+  for (const key of ['s', 'h', 'z'])
+    t.equal(await client.ask(`${key}scan`, key, String(2 ** 45)), await client.ask(`${key}scan`, key, '0'), key);
+});
+
 t.test('MEMORY USAGE with SAMPLES 0 holds few large elements at a time', async (t) => {
   const { client } = await openRespSession(t);
   for (let at = 0; at < 20; at++) await client.ask('HSET', 'hash', `f${at}`, 'x'.repeat(900_000));

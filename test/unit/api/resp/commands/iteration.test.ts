@@ -36,7 +36,7 @@ t.test('options of SCAN', async (t) => {
     ['SCAN 0 COUNT', '-ERR syntax error\r\n'],
     ['SCAN 0 NOPE 1', '-ERR syntax error\r\n'],
     ['SCAN x', '-ERR invalid cursor\r\n'],
-    ['SCAN 99', /^-ERR invalid cursor: it is too old/],
+    ['SCAN 99', '*2\r\n$1\r\n0\r\n*3\r\n$2\r\na1\r\n$2\r\na2\r\n$2\r\nb1\r\n'],
     ['SCAN -1', '-ERR invalid cursor\r\n'],
     ['SCAN -', '-ERR invalid cursor\r\n'],
     ['SCAN 18446744073709551616', '-ERR invalid cursor\r\n'],
@@ -44,11 +44,7 @@ t.test('options of SCAN', async (t) => {
     ['SCAN -0 MATCH b*', '*2\r\n$1\r\n0\r\n*1\r\n$2\r\nb1\r\n'],
   ]);
   const [cursor = ''] = bulks(await client.ask('SCAN', '0', 'COUNT', '1'));
-  await expect([
-    [`SCAN ${cursor} COUNT 5`, '*2\r\n$1\r\n0\r\n*2\r\n$2\r\na2\r\n$2\r\nb1\r\n'],
-    ['SELECT 1', '+OK\r\n'],
-    [`SCAN ${cursor}`, /^-ERR invalid cursor/],
-  ]);
+  await expect([[`SCAN ${cursor} COUNT 5`, '*2\r\n$1\r\n0\r\n*2\r\n$2\r\na2\r\n$2\r\nb1\r\n']]);
 });
 
 t.test('KEYS and RANDOMKEY', async (t) => {

@@ -12,6 +12,7 @@ function askingPeers(...peers: string[]): { readonly times: IdleTimes; readonly 
     const request = decodeRequest(body);
     const call = (request.kind === 'read' ? request.options.call : undefined) ?? assert.fail('no call');
     asked.push(`${peer} ${call.args.length - 1}`);
+    if (peer === 'silent') return end('late');
     end({
       kind: 'result',
       result: answerIdleTime(call, (keyspace, hash) => (keyspace === 'known' ? 10 * hash : undefined)),
@@ -27,4 +28,8 @@ t.test('the questions of one turn share bounded requests per keyspace', async ()
   assert.deepEqual(answers, [...hashes.map((hash) => 10 * hash), Infinity]);
   assert.equal(await times.ask('known', 7), 70);
   assert.deepEqual(asked, ['new 256', 'new 44', 'new 1', 'new 1']);
+});
+
+t.test('a peer that does not answer may have used every key', async () => {
+  assert.equal(await askingPeers('new', 'silent').times.ask('known', 7), 0);
 });
