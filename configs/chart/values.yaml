@@ -13,8 +13,6 @@ storage: { size: 20Gi, className: '' }
 clusterDomain: cluster.local
 
 ports: { peer: 7101, http: 8101, redis: 6101 }
-# Listens on [::], which takes IPv4 too, in place of 0.0.0.0.
-ipv6: false
 # ClientIP sends all connections of a client to one replica, which CLIENT TRACKING with REDIRECT needs.
 sessionAffinity: None
 

@@ -20,7 +20,7 @@ dataDir: ./data/hosts
 insecureAllowRemote: true
 
 # All replicas of the cluster. Where a host must bind another address than the others connect to, for example in a
-# container, write both: peer: { listen: "0.0.0.0:7101", advertise: "192.0.2.1:7101" }
+# container, write both: peer: { listen: "*:7101", advertise: "192.0.2.1:7101" }
 replicas:
   - { id: n1, peer: 192.0.2.1:7101, http: 192.0.2.1:8101, redis: 192.0.2.1:6101 }
   - { id: n2, peer: 192.0.2.2:7101, http: 192.0.2.2:8101, redis: 192.0.2.2:6101 }

@@ -6,16 +6,16 @@ local: []
 insecureAllowRemote: true
 replicas:
   - id: kv-0
-    peer: { listen: '0.0.0.0:7101', advertise: 'kv-0.kv:7101' }
-    http: { listen: '0.0.0.0:8101', advertise: 'kv-0.kv:8101' }
-    redis: { listen: '0.0.0.0:6101', advertise: 'kv-0.kv:6101' }
+    peer: { listen: '*:7101', advertise: 'kv-0.kv:7101' }
+    http: { listen: '*:8101', advertise: 'kv-0.kv:8101' }
+    redis: { listen: '*:6101', advertise: 'kv-0.kv:6101' }
   - id: kv-1
-    peer: { listen: '0.0.0.0:7101', advertise: 'kv-1.kv:7101' }
-    http: { listen: '0.0.0.0:8101', advertise: 'kv-1.kv:8101' }
-    redis: { listen: '0.0.0.0:6101', advertise: 'kv-1.kv:6101' }
+    peer: { listen: '*:7101', advertise: 'kv-1.kv:7101' }
+    http: { listen: '*:8101', advertise: 'kv-1.kv:8101' }
+    redis: { listen: '*:6101', advertise: 'kv-1.kv:6101' }
   - id: kv-2
-    peer: { listen: '0.0.0.0:7101', advertise: 'kv-2.kv:7101' }
-    http: { listen: '0.0.0.0:8101', advertise: 'kv-2.kv:8101' }
-    redis: { listen: '0.0.0.0:6101', advertise: 'kv-2.kv:6101' }
+    peer: { listen: '*:7101', advertise: 'kv-2.kv:7101' }
+    http: { listen: '*:8101', advertise: 'kv-2.kv:8101' }
+    redis: { listen: '*:6101', advertise: 'kv-2.kv:6101' }
 keyspaces:
   default: { engine: raft }

@@ -372,7 +372,7 @@ export function entriesOf(hosts: readonly Host[]): Entry[] {
 }
 
 /**
- * A replica's addresses. With a host name the replica listens on all interfaces, because the name may resolve differently
+ * A replica's addresses. With a host name the replica listens on all interfaces of both families, because the name may resolve differently
  * on the host itself (127.0.1.1).
  */
 function addressesOf({ host, shift }: Pick<Replica, 'host' | 'shift'>): Readonly<Record<keyof typeof PORTS, Address>> {
@@ -380,7 +380,7 @@ function addressesOf({ host, shift }: Pick<Replica, 'host' | 'shift'>): Readonly
   const from = (first: number): Address => {
     const port = first + shift;
     const advertise = formatAddress({ host, port });
-    return isName ? { listen: `0.0.0.0:${port}`, advertise } : advertise;
+    return isName ? { listen: `*:${port}`, advertise } : advertise;
   };
   return { peer: from(PORTS.peer), http: from(PORTS.http), redis: from(PORTS.redis) };
 }

@@ -19,7 +19,7 @@ export function withOwnAddresses(
   const where = `${foreign.peer.listen.host}, where ${foreign.id} listens`;
   const advice =
     here.length === 0
-      ? 'No replica of the file has an address of this host. Put in those of your hosts; in a container, write { listen: "0.0.0.0:<port>", advertise: "<address>:<port>" }'
+      ? 'No replica of the file has an address of this host. Put in those of your hosts; in a container, write { listen: "*:<port>", advertise: "<address>:<port>" }'
       : `Start only ${here.join(' and ')} here: add ${here.map((id) => `--replica ${id}`).join(' ')}, or \`local: [${here.join(', ')}]\` ${local.length < replicas.length ? 'in place of the choice in' : 'to'} the file`;
   return new KvorumError('address_not_local', `This host does not have the address ${where}. ${advice}`, {
     cause: error,
@@ -28,5 +28,5 @@ export function withOwnAddresses(
 
 function ownAddresses(): ReadonlySet<string> {
   const addresses = Object.values(networkInterfaces()).flatMap((list) => list ?? []);
-  return new Set(['localhost', '0.0.0.0', '::', ...addresses.map(({ address }) => address)]);
+  return new Set(['localhost', '*', '0.0.0.0', '::', ...addresses.map(({ address }) => address)]);
 }

@@ -1,4 +1,6 @@
+import { setDefaultAutoSelectFamilyAttemptTimeout } from 'node:net';
 import { Command, CommanderError, Option } from 'commander';
+import { ADDRESS_ATTEMPT_MS } from '../base/dialling.js';
 import { isKvorumError, toKvorumError } from '../base/errors/error.js';
 import { failureOf } from '../base/errors/failure.js';
 import { VERSION } from '../version.js';
@@ -144,6 +146,8 @@ export async function runProgram(argv: readonly string[], commands: Commands): P
   onStreamErrors();
   // Log rotation sends these. Node.js would open a debugger without a login for the first, and exit for the second.
   for (const signal of ['SIGUSR1', 'SIGUSR2']) process.on(signal, () => undefined);
+  // The libraries for Redis, PostgreSQL and S3 dial with Node's default.
+  setDefaultAutoSelectFamilyAttemptTimeout(ADDRESS_ATTEMPT_MS);
   let program: Command | undefined;
   try {
     const args = typedArguments(argv.slice(2));

@@ -9,6 +9,7 @@ import {
 import { Agent as SecureAgent, request as httpsRequest } from 'node:https';
 import type { Socket } from 'node:net';
 import { createSecureContext, type SecureContext } from 'node:tls';
+import { DIALLING, slowLookupOf } from '../base/dialling.js';
 import { KvorumError } from '../base/errors/error.js';
 import { isError, messageOf } from '../base/errors/is-error.js';
 import { LIMITS } from '../base/limits.js';
@@ -137,7 +138,7 @@ export class HttpCaller {
     const url = parseBase(base);
     this.base = base;
     this.#secure = url.protocol === 'https:';
-    const kept = { keepAlive: true, timeout: IDLE_MS };
+    const kept = { keepAlive: true, timeout: IDLE_MS, ...DIALLING };
     this.#agent = this.#secure ? new SecureAgent({ ...kept, secureContext: contextOf(tls) }) : new Agent(kept);
     const host = url.hostname.replace(/^\[(.*)\]$/, '$1');
     // A redirect repeats the URL, with its keys.
@@ -276,6 +277,8 @@ class Attempt {
         // Defer to an immediate: after an event loop stall the connection may already be established.
         this.#connectTimer = setTimeout(() => setImmediate(late), connectMs);
         if (background) this.#connectTimer.unref();
+        // Each address of a name, and the TLS handshake, has the whole time: a distant replica needs it.
+        for (const step of ['connectionAttempt', 'connect']) socket.on(step, () => this.#connectTimer?.refresh());
       }
       socket.once(secure ? 'secureConnect' : 'connect', () => {
         this.#connected = true;
@@ -285,7 +288,8 @@ class Attempt {
   }
 
   giveUp(reason: string): void {
-    this.#gaveUp = new Error(reason);
+    const slowLookup = this.#connected || reason === ABORTED ? null : slowLookupOf(this.#request.host);
+    this.#gaveUp = new Error(slowLookup === null ? reason : `${reason}; ${slowLookup}`);
     this.#request.destroy(this.#gaveUp);
   }
 

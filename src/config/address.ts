@@ -3,8 +3,9 @@ import type { HostPort, TlsConfig } from './topology.js';
 
 /** Reads `host:port` or `[v6]:port`. Returns what is wrong with the text as a string when it is not an address. */
 export function parseAddress(text: string): HostPort | string {
-  const url = /^[a-z][a-z0-9+.-]*:\/\/([^/]*)/i.exec(text)?.[1];
+  const url = /^(?!unix:)[a-z][a-z0-9+.-]*:\/\/([^/]*)/i.exec(text)?.[1];
   if (url !== undefined) return `an address is no URL${url === '' ? '' : `; write ${url}`}`;
+  if (/^(?:unix:|[./~])|\.sock(?:et)?$/i.test(text)) return 'Kvorum has no Unix sockets; write a host and a port';
   const at = text.lastIndexOf(':');
   if (/^\d+$/.test(text)) return `a host is missing; write 127.0.0.1:${text}`;
   if (at === -1) return `a port is missing; write ${text === '' ? '127.0.0.1' : text}:7101`;
@@ -21,7 +22,7 @@ function parseHost(host: string, port: number): HostPort | string {
     return isIP(inner) === 6 ? { host: inner, port } : `"${inner}" is not an IPv6 address`;
   }
   if (host.includes(':')) return `an IPv6 address goes in brackets and quotes; write "[${host}]:${port}"`;
-  if (host === '*') return { host: '0.0.0.0', port };
+  if (host === '*') return { host, port };
   if (/^[\d.]+$/.test(host) && isIP(host) !== 4) return `"${host}" is not an IPv4 address`;
   if (!/^[A-Za-z0-9]([A-Za-z0-9._-]{0,252})$/.test(host)) return `"${host}" is not a host name`;
   return { host, port };
@@ -34,12 +35,22 @@ export function formatAddress(address: HostPort): string {
 
 /** True for addresses that mean "every interface": they can be listened on, never connected to. */
 export function isWildcard(host: string): boolean {
-  return /^0+(\.0+){0,3}$/.test(host) || /^[0:]+(:0\.0\.0\.0)?$/.test(host);
+  return host === '*' || /^0+(\.0+){0,3}$/.test(host) || /^[0:]+(:0\.0\.0\.0)?$/.test(host);
+}
+
+/** The options of `listen`. Without a host, Node listens on IPv6 and IPv4, or on IPv4 alone where the system has no IPv6. */
+export function bindingOf({ host, port }: HostPort): { readonly host?: string; readonly port: number } {
+  return host === '*' ? { port } : { host, port };
+}
+
+/** A listener on both families sees an IPv4 client under a mapped IPv6 address. */
+export function unmapped(host: string): string {
+  return host.replace(/^::ffff:(?=\d+\.)/, '');
 }
 
 /** True when only this machine can reach the address. A host name other than `localhost` counts as reachable. */
 export function isLoopback(host: string): boolean {
-  const plain = host.toLowerCase().replace(/^::ffff:/, '');
+  const plain = unmapped(host.toLowerCase());
   if (plain === 'localhost' || plain.endsWith('.localhost')) return true;
   return isIP(plain) === 4 ? plain.startsWith('127.') : isIP(plain) === 6 && /^[0:]*:0*1$/.test(plain);
 }
@@ -51,7 +62,7 @@ export function overlaps(a: HostPort, b: HostPort): boolean {
 }
 
 function canonical(host: string): string {
-  const lower = host.toLowerCase().replace(/^::ffff:/, '');
+  const lower = unmapped(host.toLowerCase());
   return lower === 'localhost' ? '127.0.0.1' : lower;
 }
 

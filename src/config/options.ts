@@ -395,7 +395,7 @@ export const SCOPES: Readonly<Record<OptionScope, { readonly title: string; read
   },
   replica: {
     title: 'Replicas',
-    doc: 'The list `replicas` names the founders of the cluster, on whatever host they run. A member that is added later needs an entry only in its own file. An address is `host:port`; where a replica must bind another address than others connect to (a container, a wildcard), write `{ listen: "0.0.0.0:7101", advertise: "192.0.2.1:7101" }`.',
+    doc: 'The list `replicas` names the founders of the cluster, on whatever host they run. A member that is added later needs an entry only in its own file. An address is `host:port`; where a replica must bind another address than others connect to (a container, a wildcard), write `{ listen: "*:7101", advertise: "192.0.2.1:7101" }`. The host `*` is every interface, with IPv4 and IPv6; `0.0.0.0` has only IPv4. There are no Unix sockets.',
   },
   keyspace: {
     title: 'Keyspaces',

@@ -69,7 +69,7 @@ export interface Address {
 }
 
 export interface HostPort {
-  /** A host name, an IPv4 address, or an IPv6 address without brackets. */
+  /** A host name, an IPv4 address, an IPv6 address without brackets, or `*` for every interface of both families. */
   readonly host: string;
   /** The port, 1 to 65535. Client ports may be 0, for an ephemeral port; peer ports must be known in advance. */
   readonly port: number;

@@ -5,6 +5,7 @@ import { createInterface } from 'node:readline';
 import { connect as connectTls, createServer as createTlsServer, type SecureContextOptions } from 'node:tls';
 import { performance } from '../base/timers.js';
 import { peekRequest, textResponse } from '../api/http/bare-probe.js';
+import { DIALLING } from '../base/dialling.js';
 import { parseAddress } from '../config/address.js';
 import { allOk, renderChecks } from '../observe/health.js';
 import { NO_CERTIFICATE, PendingHandshakes, serverOptions } from '../tls/accept.js';
@@ -41,7 +42,13 @@ function onBeat(beat: Beat): void {
 function dial(address: string, options: SecureContextOptions): Socket | null {
   const to = parseAddress(address);
   if (typeof to === 'string') return null;
-  const socket = connectTls({ ...options, ...to, ALPNProtocols: [PULSES], checkServerIdentity: () => undefined });
+  const socket = connectTls({
+    ...options,
+    ...to,
+    ...DIALLING,
+    ALPNProtocols: [PULSES],
+    checkServerIdentity: () => undefined,
+  });
   pulsed.set(address, socket);
   socket.on('error', () => socket.destroy()).on('close', () => pulsed.delete(address));
   return socket.setNoDelay(true).resume();

@@ -42,7 +42,7 @@ t.test('the readiness probe can name keyspaces', WITH_HELM, async (t) => {
 });
 
 t.test('as a dependency it takes a name of its own, and it can listen on IPv6', WITH_HELM, async (t) => {
-  const values = '--set=enabled=true,fullnameOverride=store,ipv6=true';
+  const values = '--set=enabled=true,fullnameOverride=store';
   const manifests = await new Helm(testDirectory(t)).render(EVERYTHING, OWN_SECRETS, values);
   t.notMatch(JSON.stringify(manifests), /\bkv\b/);
   const { topology } = loadTopology({ text: find(manifests, 'ConfigMap', 'store-topology').data['topology.yaml'] });
@@ -79,7 +79,7 @@ t.test('its manifests fit together', WITH_HELM, async (t) => {
   for (const { spec } of [headless, find(manifests, 'Service')]) {
     t.strictSame(spec.selector, labels);
     for (const { name, port } of spec.ports)
-      t.hasStrict(topology.replicas[0], { [name]: { listen: { host: '0.0.0.0', port } } });
+      t.hasStrict(topology.replicas[0], { [name]: { listen: { host: '*', port } } });
   }
   t.hasStrict(headless.metadata.labels, find(manifests, 'ServiceMonitor').spec.selector.matchLabels);
   t.strictSame(find(manifests, 'PodDisruptionBudget').spec, { maxUnavailable: 1, selector: { matchLabels: labels } });

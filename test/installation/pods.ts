@@ -76,7 +76,7 @@ export class Pods {
       } else if (configMap !== undefined) {
         const files = Object.entries<string>(find(this.manifests, 'ConfigMap', configMap.name).data);
         const address = this.addresses.get(pod) ?? '127.0.0.1';
-        for (const [file, content] of files) writeFileSync(join(path, file), content.replaceAll('0.0.0.0', address));
+        for (const [file, content] of files) writeFileSync(join(path, file), content.replaceAll(/\*(?=:\d)/g, address));
       }
     }
   }

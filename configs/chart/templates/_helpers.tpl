@@ -77,7 +77,7 @@ metadata:
   {{- $replica := dict "id" (printf "%s-%d" (include "kvorum.name" $) .) }}
   {{- range $kind, $port := $.Values.ports }}
     {{- $advertise := printf "%s.%s:%d" $replica.id (include "kvorum.podDomain" $) (int $port) }}
-    {{- $_ := set $replica $kind (dict "listen" (printf "%s:%d" (empty $.Values.ipv6 | ternary "0.0.0.0" "[::]") (int $port)) "advertise" $advertise) }}
+    {{- $_ := set $replica $kind (dict "listen" (printf "*:%d" (int $port)) "advertise" $advertise) }}
   {{- end }}
   {{- $replicas = append $replicas $replica }}
 {{- end }}

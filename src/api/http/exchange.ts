@@ -11,6 +11,7 @@ import { KvorumError, isKvorumError, toKvorumError } from '../../base/errors/err
 import { isError } from '../../base/errors/is-error.js';
 import { pinHiddenClass } from '../../base/hidden-class.js';
 import { performance } from '../../base/timers.js';
+import { unmapped } from '../../config/address.js';
 import type { Acknowledged, Keyspace, Router } from '../../replica/router.js';
 import { SessionScope } from '../../replica/routing/session/scope.js';
 import { keyspaceOrDatabase } from '../databases.js';
@@ -93,7 +94,7 @@ export class Exchange {
   get author(): Author | undefined {
     if (!this.router.isArchived) return undefined;
     const { remoteAddress = '' } = this.request.raw.socket;
-    return authorOf(this.principal.user, this.header(CLIENT_NAME_HEADER) ?? '', remoteAddress);
+    return authorOf(this.principal.user, this.header(CLIENT_NAME_HEADER) ?? '', unmapped(remoteAddress));
   }
 
   /** The path and query as the client wrote them. */

@@ -9,6 +9,7 @@ import { LIMITS } from '../../base/limits.js';
 import { silentLogger, type Logger } from '../../base/logger.js';
 import { WATCHES_PROTOCOL } from '../../base/multiplex-format.js';
 import { clearInterval, setInterval, withRealTicks } from '../../base/timers.js';
+import { bindingOf } from '../../config/address.js';
 import { isLoopback } from '../../config/address.js';
 import type { Router } from '../../replica/router.js';
 import { NO_CERTIFICATE, PendingHandshakes, serverOptions, type Acceptor } from '../../tls/accept.js';
@@ -263,7 +264,7 @@ function listen(server: Server, { host, logger, port }: HttpServerOptions): Prom
       const detail = `${host}:${port} is in use (option replicas.*.http)`;
       reject(inUse ? new KvorumError('address_in_use', detail, { cause: error }) : error);
     });
-    server.listen({ host, port }, () => {
+    server.listen(bindingOf({ host, port }), () => {
       // An accept error such as ENFILE loses one connection, but not the listener.
       server.removeAllListeners('error');
       server.on('error', (error) => logger?.error('http_listener_failed', { detail: error.message }));

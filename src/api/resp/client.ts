@@ -45,6 +45,7 @@ import type { YieldedSlots } from './yielded-slots.js';
 import type { Tracker } from './tracking/tracker.js';
 import type { Tracking } from './tracking/tracking.js';
 import type { RisingClock } from '../../base/rising-clock.js';
+import { formatAddress, unmapped } from '../../config/address.js';
 
 /** The server's counters, shown by INFO. */
 export interface ServerStats {
@@ -159,7 +160,7 @@ export function levelOf({ server }: Pick<Client, 'server'>): number {
 
 /** Formats a client address as Redis does, with IPv6 in brackets. */
 export function addressText(host: string | undefined, port: number | undefined): string {
-  return host?.includes(':') === true ? `[${host}]:${port ?? 0}` : `${host ?? ''}:${port ?? 0}`;
+  return formatAddress({ host: unmapped(host ?? ''), port: port ?? 0 });
 }
 
 /** The connection state that command handlers read and change. */

@@ -4,6 +4,7 @@ import { drainAcceptQueue } from '../../base/accept-drain.js';
 import { DirectReads } from '../../base/direct-reads.js';
 import { KvorumError } from '../../base/errors/error.js';
 import { silentLogger } from '../../base/logger.js';
+import { bindingOf } from '../../config/address.js';
 import { sizeReadsFor } from '../../commands/reply-limit.js';
 import type { Router } from '../../replica/router.js';
 import { PendingHandshakes, serverOptions } from '../../tls/accept.js';
@@ -67,7 +68,7 @@ class RespListener implements RespServer {
         reject(new KvorumError(inUse ? 'address_in_use' : 'config_invalid', text, { cause: error }));
       };
       this.#server.once('error', onError);
-      this.#server.listen({ host, port, backlog: BACKLOG }, () => {
+      this.#server.listen({ ...bindingOf({ host, port }), backlog: BACKLOG }, () => {
         this.#server.off('error', onError);
         this.#server.on('error', (error) => logger.error('resp_listener_failed', { detail: error.message }));
         resolve();

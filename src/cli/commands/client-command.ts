@@ -1,5 +1,7 @@
 import { readFileSync } from 'node:fs';
+import { isIP } from 'node:net';
 import { Command, InvalidArgumentError, Option } from 'commander';
+import { lookUp } from '../../base/dialling.js';
 import { KvorumError } from '../../base/errors/error.js';
 import { decodeText } from '../../base/text-encoding.js';
 import {
@@ -141,7 +143,17 @@ export function clientCommand(name: string, description: string, waitMs = 10_000
         .argParser(positiveNumber)
         .env('KVORUM_TIMEOUT')
         .helpGroup('Connection:'),
-    );
+    )
+    .hook('preAction', (_own, command) => lookUpNodes(command));
+}
+
+/** Waits for the first address in --node, so that a slow name server does not use up the default timeout. A request reports a failure. */
+async function lookUpNodes(command: Command): Promise<void> {
+  const { node, timeout } = command.optsWithGlobals<ClientOptions>();
+  if (timeout !== undefined || typeof node !== 'string') return;
+  const hosts = nodesOf(node, 'http').flatMap((url) => (URL.canParse(url) ? new URL(url).hostname : []));
+  if (hosts.every((host) => isIP(host) === 0 && !host.startsWith('[')))
+    await Promise.any(hosts.map(lookUp)).catch(() => undefined);
 }
 
 export function keyspaceCommand(name: string, description: string): Command {

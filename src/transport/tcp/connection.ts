@@ -104,7 +104,7 @@ export class Connection {
     this.framesSeen = this.receivedFrames;
     if (!this.established) {
       if (this.isLate(this.ticksOpen, timings.handshakeTimeoutMs))
-        this.close('handshake_timeout', 'no handshake in time');
+        this.close('handshake_timeout', this.stream.slowLookup ?? 'no handshake in time');
     } else if (this.isLate(this.ticksSilent, timings.silenceTimeoutMs)) {
       this.close('silent', `nothing arrived for ${timings.silenceTimeoutMs} ms`);
     }

@@ -1,8 +1,10 @@
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { drainAcceptQueue } from '../../base/accept-drain.js';
 import { assert } from '../../base/assert.js';
+import { DIALLING, slowLookupOf } from '../../base/dialling.js';
 import { DirectReads } from '../../base/direct-reads.js';
 import { KvorumError } from '../../base/errors/error.js';
+import { bindingOf } from '../../config/address.js';
 import type { TcpAddress } from './options.js';
 import type { ByteStream, Listener, ListenerHandlers, StreamHandlers, StreamNetwork } from './streams.js';
 
@@ -10,7 +12,8 @@ const reads = new DirectReads();
 
 /** The StreamNetwork over Node's plain TCP sockets. */
 export const sockets: StreamNetwork = {
-  connect: ({ host, port }) => new SocketStream(connect({ host, port, noDelay: true, keepAlive: true })),
+  connect: ({ host, port }) =>
+    new SocketStream(connect({ host, port, noDelay: true, keepAlive: true, ...DIALLING }), host),
 
   async listen(at: TcpAddress, { onAccepted, onError }: ListenerHandlers): Promise<Listener> {
     const server = createServer({ noDelay: true, keepAlive: true }, (socket) => onAccepted(new SocketStream(socket)));
@@ -41,7 +44,7 @@ async function listen(server: Server, { host, port }: TcpAddress): Promise<void>
         : `cannot listen on ${host}:${port}: ${error.message}`;
       reject(new KvorumError(used ? 'address_in_use' : 'config_invalid', detail, { cause: error }));
     });
-    server.listen({ host, port }, () => {
+    server.listen(bindingOf({ host, port }), () => {
       server.removeAllListeners('error');
       resolve();
     });
@@ -50,17 +53,23 @@ async function listen(server: Server, { host, port }: TcpAddress): Promise<void>
 
 export class SocketStream implements ByteStream {
   readonly #socket: Socket;
+  readonly #host: string;
   readonly #connected: string;
   #error: NodeJS.ErrnoException | null = null;
 
-  /** Wraps a socket. `connected` is the event after which a dialled socket is writable. */
-  constructor(socket: Socket, connected = 'connect') {
+  /** Wraps a socket. A dialled one has its `host`, and is writable after the event `connected`. */
+  constructor(socket: Socket, host = '', connected = 'connect') {
+    this.#host = host;
     this.#socket = reads.attach(socket);
     this.#connected = connected;
   }
 
   get remote(): string {
     return `${this.#socket.remoteAddress ?? '?'}:${this.#socket.remotePort ?? 0}`;
+  }
+
+  get slowLookup(): string | null {
+    return slowLookupOf(this.#host);
   }
 
   get queuedBytes(): number {

@@ -23,6 +23,8 @@ export interface ByteStream {
   readonly queuedBytes: number;
   /** The other end's verified certificate once connected; null if it sent none, absent on a plaintext connection. */
   readonly certificate?: X509Certificate | null | undefined;
+  /** Says so while a dialled stream waits for the address of its host. */
+  readonly slowLookup?: string | null;
   /** Absent on a direct connection. */
   readonly route?: TunnelRoute;
   /** Registers the event handlers. Must be called once, in the turn in which the stream was created. */

@@ -1,12 +1,13 @@
 import { X509Certificate } from 'node:crypto';
-import { connect as connectPlain, isIP, type Socket } from 'node:net';
+import { isIP, type Socket } from 'node:net';
 import { connect, createServer, type TLSSocket } from 'node:tls';
+import { DIALLING } from '../../base/dialling.js';
 import type { Logger } from '../../base/logger.js';
 import { formatAddress } from '../../config/address.js';
 import { PendingHandshakes, serverOptions, verificationText } from '../../tls/accept.js';
 import type { Credentials } from '../../tls/credentials.js';
 import type { TcpAddress } from './options.js';
-import { listenerOf, SocketStream } from './sockets.js';
+import { listenerOf, sockets, SocketStream } from './sockets.js';
 import {
   PULSES,
   TLS_FAILED,
@@ -30,7 +31,7 @@ export function createTlsNetwork(credentials: Credentials, logger: Logger): Stre
     const address = formatAddress(to);
     if (plain.delete(address)) {
       logger.warn('peer_not_encrypted', { address, detail: 'the peer speaks no TLS, and tls.peer.accept is both' });
-      return new SocketStream(connectPlain({ ...to, noDelay: true, keepAlive: true }));
+      return sockets.connect(to);
     }
     return new DialledStream(credentials, to, (code) => {
       if (both && LIKE_PLAIN.test(code)) plain.add(address);
@@ -91,6 +92,7 @@ class DialledStream extends SocketStream {
       port,
       ...(isIP(host) === 0 ? { servername: host } : {}),
       secureContext: context,
+      ...DIALLING,
       // Called only for a valid chain. The link checks the identity, since it knows which replica it dialled.
       checkServerIdentity: (_, { raw }) => {
         this.certificate = new X509Certificate(raw);
@@ -99,7 +101,7 @@ class DialledStream extends SocketStream {
     });
     socket.setNoDelay(true);
     socket.setKeepAlive(true);
-    super(socket, 'secureConnect');
+    super(socket, host, 'secureConnect');
     this.#onFailed = onFailed;
   }
 

@@ -13,7 +13,9 @@ t.test('addresses are parsed, or the error is reported', (t) => {
   t.strictSame(read('127.0.0.1:7101'), { host: '127.0.0.1', port: 7101 });
   t.strictSame(read('[::1]:7101'), { host: '::1', port: 7101 });
   t.strictSame(read('db-1.example.org:0'), { host: 'db-1.example.org', port: 0 });
-  t.strictSame(read('*:7101'), { host: '0.0.0.0', port: 7101 });
+  t.strictSame(read('*:7101'), { host: '*', port: 7101 });
+  for (const path of ['/run/kvorum/redis.sock', 'unix:///run/redis', 'unix:/run/redis', './redis', 'redis.sock'])
+    t.equal(parseAddress(path), 'Kvorum has no Unix sockets; write a host and a port', path);
   const wrong: [string, RegExp][] = [
     ['7101', /a host is missing; write 127\.0\.0\.1:7101/],
     [':7101', /a host is missing/],
