@@ -18,7 +18,7 @@ interface Schema {
   readonly allOf?: readonly { readonly anyOf?: readonly Schema[] }[];
 }
 
-type Content = Readonly<Record<string, { readonly schema?: Schema; readonly itemSchema?: Schema }>>;
+type Content = Readonly<Record<string, { readonly schema?: Schema; readonly 'x-item-schema'?: Schema }>>;
 
 interface Operation {
   readonly summary?: string;
@@ -202,7 +202,7 @@ function Fields({ rows, title }: { readonly title: string; readonly rows: readon
 }
 
 function schemaOf(content: Content = {}): Schema {
-  return content['application/json']?.schema ?? content['text/event-stream']?.itemSchema ?? {};
+  return content['application/json']?.schema ?? content['text/event-stream']?.['x-item-schema'] ?? {};
 }
 
 function typeOf({ const: constant, enum: values, items, type = 'any' }: Schema): string {

@@ -57,8 +57,7 @@ export const ENTRIES = listOf(
   },
 );
 
-const BYTES = { type: 'object', properties: { key_base64: part.TEXT }, required: ['key_base64'] } as const;
-const KEYS = listOf('keys', { anyOf: [part.TEXT, BYTES] }, (element, exchange, keyspace) => {
+const KEYS = listOf('keys', { anyOf: [part.TEXT, part.objectOf(KEY)] }, (element, exchange, keyspace) => {
   if (typeof element === 'string') return checkedKey(keyspace, bytesOfText(element));
   return KEY.read(exchange, objectIn('keys', element), keyspace);
 });

@@ -163,7 +163,7 @@ export function liveRoutes({ logger, page, router, sampleSources }: ServerContex
     response: part.responses([503], {
       200: {
         description: 'Events without an end; the schema is that of the data of a cluster event',
-        content: { [EVENT_STREAM]: { schema: part.TEXT, itemSchema: CLUSTER } },
+        content: { [EVENT_STREAM]: { schema: part.TEXT, 'x-item-schema': CLUSTER } },
       },
     }),
     handle: (exchange) => stream(exchange, monitor),

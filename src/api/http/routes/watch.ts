@@ -166,7 +166,7 @@ export const WATCH_ROUTES: readonly RouteSpec[] = [
     response: part.responses([400, 404, 409, 410, 503], {
       200: {
         description: 'Events without an end',
-        content: { [EVENT_STREAM]: { schema: part.TEXT, itemSchema: EVENT } },
+        content: { [EVENT_STREAM]: { schema: part.TEXT, 'x-item-schema': EVENT } },
       },
     }),
     handle: watch,

@@ -27,14 +27,16 @@ function jsonBody(exchange: Exchange): JsonObject {
   throw new KvorumError('unsupported_media_type', `The Content-Type must be application/json, ${sent}`);
 }
 
-/** Body parsers by kind of route. They return null for a raw value, and for a route without a body. */
+/** Body parsers by kind of route. They return null for a raw value, and for a request without a body. */
 export const BODIES = {
   json: jsonBody,
   optional: (exchange: Exchange): JsonObject =>
     exchange.body === null || exchange.body.length === 0 ? {} : jsonBody(exchange),
   value: (exchange: Exchange): JsonObject | null =>
     isJsonType(mediaType(exchange)) ? parseJsonObject(exchange.body) : null,
-  none: (): null => null,
+  /** A route without members reads a JSON body only to refuse what it has. */
+  none: (exchange: Exchange): JsonObject | null =>
+    (exchange.body?.length ?? 0) > 0 && isJsonType(mediaType(exchange)) ? parseJsonObject(exchange.body) : null,
 } as const;
 
 /** Returns the bytes of a text member or of its `_base64` counterpart; undefined if neither is given. */

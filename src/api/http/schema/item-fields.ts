@@ -199,6 +199,11 @@ export const SESSION_HEADERS: part.Described = {
       description:
         'The token of an earlier answer: read your writes, and never older than what was read, on any replica',
     },
+    'X-Kvorum-Client-Name': {
+      ...part.TEXT,
+      description:
+        "The application's name, which the archive records as the author of a write, and the load view shows",
+    },
     Prefer: { ...part.TEXT, description: 'wait=<seconds>: how long to wait for what the session has seen' },
   },
 };

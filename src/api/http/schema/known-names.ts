@@ -6,10 +6,10 @@ import { objectOf, type Described, type JsonSchema, type Properties } from './js
 
 /** Fields that handlers refuse with a specific message where they do not apply. */
 const REFUSED_ELSEWHERE: readonly string[] = ['ttl_ms', 'context'];
-/** The most distinct unknown members in one body. Comparing each with all known names takes some microseconds. */
-const UNKNOWN_MEMBERS_MAX = 1000;
-/** Members in which clients of other stores wrap the options of a write. */
-const WRAPPERS = /^(?:options?|opts|params|parameters|settings|config)$/i;
+/** The members of an item in a response that ask for nothing when the item is sent back. */
+const ECHOED: ReadonlySet<string> = new Set(
+  'key key_base64 value value_base64 revision create_revision version siblings type length found'.split(' '),
+);
 
 interface RouteFacts {
   /** False for a read-only route. */
@@ -17,17 +17,9 @@ interface RouteFacts {
   readonly perKeyspace: boolean;
 }
 
-/** The state of the name check for one body. */
-interface BodyCheck {
-  /** The keyspace that the path names or implies. */
-  readonly keyspace: string;
-  /** Unknown names that were found harmless, by the object type in which they occur. */
-  readonly compared: Map<Properties, Set<string>>;
-}
-
 /**
- * Checks the names of a request against the fields of its route. An unknown name is ignored, unless the client evidently asks for
- * something by it that would not happen: with `ttl` instead of `ttl_ms` a key would never expire.
+ * Checks the names of a request against the fields of its route. An unknown member of a body is refused. An unknown parameter is
+ * ignored, unless the client evidently asks for something by it that would not happen: with `ttl` instead of `ttl_ms` a key would never expire.
  */
 export class KnownNames {
   readonly #parameters: readonly string[];
@@ -48,83 +40,58 @@ export class KnownNames {
       if (known.includes(name) || (this.#route.perKeyspace && REFUSED_ELSEWHERE.includes(name))) {
         query.get(name); // Throws for a repeated or malformed parameter, before the request has any effect.
       } else if (!this.#namesOwnKeyspace(name, value, keyspace) && !asksForNoExpiry(name, value)) {
-        refuseNearMiss('parameter', name, known);
-        const place: Place = {
-          kind: 'parameter',
-          changes: this.#route.changes,
-          known,
-          has: (other) => query.has(other),
-        };
-        if (this.#route.changes || this.#route.perKeyspace) refuseUnmet(name, value, place);
+        const { changes, perKeyspace } = this.#route;
+        const near = nearMiss(name, known);
+        const place: Place = { changes, known, has: (other) => query.has(other) };
+        const unmet = changes || perKeyspace ? unmetRequest(name, value, place) : null;
+        if (near !== null || unmet !== null) throw unknown('parameter', name, hintOf(near ?? unmet?.instead, known));
       }
     }
   }
 
   /** Checks the member names of a body. Throws bad_request. */
   checkBody(body: JsonObject, keyspace: string): void {
-    this.#checkMembers(this.#body, body, { keyspace, compared: new Map() });
+    this.#checkMembers(this.#body, body, keyspace);
   }
 
   /** Checks a value against its schema recursively, and lists element by element. */
-  #checkMembers(schema: JsonSchema, value: unknown, check: BodyCheck): void {
+  #checkMembers(schema: JsonSchema, value: unknown, keyspace: string): void {
     if (Array.isArray(value)) {
       const items = schema['items'] as JsonSchema | undefined;
-      if (items !== undefined) for (const element of value) this.#checkMembers(items, element, check);
+      if (items !== undefined) for (const element of value) this.#checkMembers(items, element, keyspace);
       return;
     }
+    for (const form of (schema['anyOf'] ?? []) as readonly JsonSchema[]) this.#checkMembers(form, value, keyspace);
     const properties = schema['properties'] as Properties | undefined;
     if (properties === undefined || !isJsonObject(value)) return;
     for (const name of Object.keys(value)) {
-      if (Object.hasOwn(properties, name)) this.#checkMembers(properties[name] ?? {}, value[name], check);
-      else if (!REFUSED_ELSEWHERE.includes(name)) {
-        this.#checkUnknownMember(name, value, properties, check);
-        if (WRAPPERS.test(name)) this.#checkWrapped(name, value[name], properties, check);
-      }
+      if (Object.hasOwn(properties, name)) this.#checkMembers(properties[name] ?? {}, value[name], keyspace);
+      else if (!this.#isHarmless(name, value, properties, keyspace))
+        throw unknown('member', name, this.#hintFor(name, value, Object.keys(properties)));
     }
   }
 
-  /** Checks the members of a wrapper such as `"options": {…}`, which no route reads, as if they stood beside it. */
-  #checkWrapped(wrapper: string, options: unknown, properties: Properties, check: BodyCheck): void {
-    if (!this.#route.perKeyspace || !this.#route.changes || !isJsonObject(options)) return;
-    for (const [name, value] of Object.entries(options)) {
-      if (!Object.hasOwn(properties, name)) this.#checkUnknownMember(name, options, properties, check);
-      else if (value !== null && !asksForNoExpiry(name, value))
-        throw unknown('member', name, `it belongs outside of ${wrapper}`);
-    }
-  }
-
-  #checkUnknownMember(name: string, object: JsonObject, properties: Properties, check: BodyCheck): void {
+  /** Whether an unknown member of `object` asks for nothing, or is left to the handler. */
+  #isHarmless(name: string, object: JsonObject, properties: Properties, keyspace: string): boolean {
     const value = object[name];
     // A null member requests nothing, except as the `expected` of a compare-and-set.
-    if ((value === null && name !== 'expected') || this.#namesOwnKeyspace(name, value, check.keyspace)) return;
-    if (asksForNoExpiry(name, value)) return;
-    const known = Object.keys(properties);
-    const compared = check.compared.get(properties) ?? new Set();
-    if (!compared.has(name)) {
-      if (compared.size >= UNKNOWN_MEMBERS_MAX) {
-        throw new KvorumError('request_too_large', `The body has more than ${UNKNOWN_MEMBERS_MAX} unknown members`);
-      }
-      // An echoed response may contain `keyspaces` beside its `keyspace`.
-      if (!name.endsWith('s') || !Object.hasOwn(object, name.slice(0, -1))) refuseNearMiss('member', name, known);
-      this.#refuseMisplaced(name);
-      check.compared.set(properties, compared.add(name));
-    }
-    const place: Place = {
-      kind: 'member',
-      changes: this.#route.changes,
-      known,
-      has: (other) => Object.hasOwn(object, other),
-    };
-    if (this.#route.changes || this.#route.perKeyspace) refuseUnmet(name, value, place);
+    if (value === null) return name !== 'expected';
+    if (this.#namesOwnKeyspace(name, value, keyspace) || asksForNoExpiry(name, value)) return true;
+    if (!this.#route.perKeyspace || 'exists' in properties) return false;
+    if (REFUSED_ELSEWHERE.includes(name) && properties === this.#body['properties']) return true;
+    // Without `ttl_ms`, an item that has an expiry would lose it.
+    const isEchoed =
+      ECHOED.has(name) || name === 'context' || (name === 'expires_at_ms' && !losesExpiry(object, properties));
+    return isEchoed && isItem(object) && ('value' in properties || 'key' in properties);
   }
 
-  /**
-   * Refuses a known field in a place where it is not read. `forward` is exempt: it changes who answers, not the result.
-   */
-  #refuseMisplaced(name: string): void {
-    if (name === 'forward' || !this.#parameters.includes(name)) return;
-    const isMember = Object.hasOwn(this.#body['properties'] as Properties, name);
-    throw unknown('member', name, `it belongs ${isMember ? 'at the top level of the body' : 'in the query'}`);
+  #hintFor(name: string, object: JsonObject, known: readonly string[]): string {
+    if (this.#parameters.includes(name)) {
+      const isMember = Object.hasOwn(this.#body['properties'] as Properties, name);
+      return `it belongs ${isMember ? 'at the top level of the body' : 'in the query'}`;
+    }
+    const place: Place = { changes: true, known, has: (other) => Object.hasOwn(object, other) };
+    return hintOf(nearMiss(name, known) ?? unmetRequest(name, object[name], place)?.instead, known);
   }
 
   /** True for a `keyspace` field that repeats the path. Throws if it contradicts the path of a key route. */
@@ -135,18 +102,20 @@ export class KnownNames {
   }
 }
 
-function refuseNearMiss(kind: Place['kind'], name: string, known: readonly string[]): void {
-  const near = nearMiss(name, known);
-  if (near !== null) throw unknown(kind, name, `did you mean ${near}?`);
+/** Every item of a response has these two members. A `revision` alone is meant as a condition. */
+function isItem(object: JsonObject): boolean {
+  return Object.hasOwn(object, 'revision') && Object.hasOwn(object, 'version');
 }
 
-function refuseUnmet(name: string, value: unknown, place: Place): void {
-  const unmet = unmetRequest(name, value, place);
-  if (unmet === null) return;
-  const others = place.known.length === 0 ? 'this path takes none' : `there are ${place.known.join(', ')}`;
-  throw unknown(place.kind, name, unmet.instead === null ? others : `did you mean ${unmet.instead}?`);
+function losesExpiry(item: JsonObject, properties: Properties): boolean {
+  return 'value' in properties && !Object.hasOwn(item, 'ttl_ms');
 }
 
-function unknown(kind: Place['kind'], name: string, hint: string): KvorumError {
+function hintOf(meant: string | null | undefined, known: readonly string[]): string {
+  if (typeof meant === 'string') return `did you mean ${meant}?`;
+  return known.length === 0 ? 'this path takes none' : `there are ${known.join(', ')}`;
+}
+
+function unknown(kind: 'parameter' | 'member', name: string, hint: string): KvorumError {
   return new KvorumError('bad_request', `There is no ${kind} ${printable(name)} here: ${hint}`);
 }

@@ -1,8 +1,7 @@
 import { editDistance } from '../../../config/suggest.js';
 
-/** The location of an unknown name: the query, or one object of the body. */
+/** The location of an unknown name. An unknown member of a body is always refused, and needs an intent only for its hint. */
 export interface Place {
-  readonly kind: 'parameter' | 'member';
   /** False for a read-only route. */
   readonly changes: boolean;
   /** The field names that the route reads at this location. */
@@ -82,7 +81,7 @@ function synonyms(field: string, names: RegExp): Intent {
 const writesKeys = beside('client_id', 'key', 'entries');
 
 const EXPIRY =
-  /^(?:key|value|item|entry)?(?:p?ttl|p?expir(?!esatms$)|timetolive|lifetime|maxage|validuntil|validfor)|ttl(?:ms|millis|s|secs?|seconds)?$|^(?:[ep]x(?:at)?|(?:exp|tll|tlt)(?:at|in)?(?:ms|s|secs?|seconds)?|lease(?:id)?)$/;
+  /^(?:key|value|item|entry)?(?:p?ttl|p?expir|timetolive|lifetime|maxage|validuntil|validfor)|ttl(?:ms|millis|s|secs?|seconds)?$|^(?:[ep]x(?:at)?|(?:exp|tll|tlt)(?:at|in)?(?:ms|s|secs?|seconds)?|lease(?:id)?)$/;
 /** The values with which other stores say that a key does not expire. */
 const NEVER: ReadonlySet<unknown> = new Set([false, 'false', 0, '0', -1, '-1', 'never']);
 
@@ -91,7 +90,6 @@ export function asksForNoExpiry(name: string, value: unknown): boolean {
   return NEVER.has(value) && name.length <= NAME_LENGTH_MAX && EXPIRY.test(fold(name));
 }
 
-const isParameter = ({ kind }: Place): boolean => kind === 'parameter';
 const isListing = beside('limit', 'cursor');
 const isWatch = beside('from', 'after');
 
@@ -109,7 +107,7 @@ const READ_INTENTS: readonly Intent[] = [
     field: 'consistency',
     applies: (place, value) => beside('consistency', 'keys')(place) && !isOff(value),
   },
-  { names: /^(?:wait|watch)$/, applies: (place, value) => isParameter(place) && !isWatch(place) && isOn(place, value) },
+  { names: /^(?:wait|watch)$/, applies: (place, value) => !isWatch(place) && isOn(place, value) },
   // Names for other keys, or another order, than the request would list.
   {
     names: /^(?:rangeend|recurs(?:e|ive)|match|pattern|filter|offset|skip)$/,
@@ -123,23 +121,15 @@ const READ_INTENTS: readonly Intent[] = [
 ];
 
 const INTENTS: readonly Intent[] = [
-  // Names for expiry. An item that is sent back has `expires_at_ms` beside its `revision`, and without `ttl_ms` would never expire.
+  // Names for expiry.
   { names: EXPIRY, field: 'ttl_ms' },
-  { names: /^expiresatms$/, field: 'ttl_ms', applies: ({ has }) => !has('revision') || !has('ttl_ms') },
-  // Names for conditions. In a body, `revision` and `version` belong to an item that is sent back.
+  // Names for conditions.
   { names: /^(?:if(?:$|match|no|exist|absent|present|missing|rev|version|value|eq|unmod)|onlyif|unless)/ },
   { names: /^expect(?:ed|s|ing)?(?:$|val|rev|ver|etag|index|mod|create|exist|absent|old|prev|current|base64)/ },
   { names: /^(?:prev(?:ious)?(?:exist|index|value|rev|version)|(?:pre)?conditions?$|compare$|cas$|exists$)/ },
   { names: /^(?:[nx]x|createonly|must(?:not)?exist|prevkv)$/, applies: isOn },
   { names: /^(?:overwrite|replace|upsert)$/, applies: (place, value) => writesKeys(place) && isOff(value) },
-  { names: /^(?:(?:mod)?rev(?:ision)?|etag)$/, applies: (place) => place.kind === 'parameter' && writesKeys(place) },
-  // A get or a delete of a transaction or a batch is no such item.
-  {
-    names: /^(?:mod)?rev(?:ision)?$/,
-    applies: (place) =>
-      place.kind === 'member' && beside('keys', 'op')(place) && !place.has('value') && !place.has('value_base64'),
-  },
-  { names: /^(?:version|(?:mod|create)revision|op|operator|not|negate)$/, applies: beside('exists') },
+  { names: /^(?:(?:mod)?rev(?:ision)?|etag)$/, applies: writesKeys },
   // Names for a dry run, which would otherwise be carried out.
   { names: /^(?:dryrun|validateonly|checkonly|preview|simulate)$/, field: 'dry_run', applies: isOn },
   // Names that ask for other keys, or another operation, than the request would change.
@@ -155,12 +145,10 @@ const INTENTS: readonly Intent[] = [
   {
     names: /^(?:w|acks|quorum|writequorum|writeconcern|durability)$/,
     field: 'consistency',
-    applies: (place) => place.kind === 'parameter' && writesKeys(place),
+    applies: writesKeys,
   },
   { names: /^(?:session|sessiontoken|causalmetadata|idempotencykey)$/, applies: writesKeys },
   synonyms('seq', /^sequence(?:no|number)?$/),
-  synonyms('if', /^(?:when|guards?)$/),
-  synonyms('else', /^(?:otherwise|failure)$/),
   // Names on administrative routes.
   synonyms('target', /^(?:to|id|node|replica|member|leader|transferee)$/),
   { names: /^(?:target|to|node|replica)$/, applies: beside('force') },
@@ -188,24 +176,10 @@ const INTENTS: readonly Intent[] = [
  * suggest, if any.
  */
 export function unmetRequest(name: string, value: unknown, place: Place): { readonly instead: string | null } | null {
-  const intents = place.changes ? intentsOf(name) : READ_INTENTS.filter(({ names }) => names.test(fold(name)));
-  const intent = intents.find(({ applies }) => applies?.(place, value) ?? true);
+  if (name.length > NAME_LENGTH_MAX) return null;
+  const written = fold(name);
+  const intents = place.changes ? INTENTS : READ_INTENTS;
+  const intent = intents.find(({ applies, names }) => names.test(written) && (applies?.(place, value) ?? true));
   if (intent === undefined) return null;
   return { instead: place.known.find((field) => field === intent.field) ?? null };
-}
-
-/** A cache of intents by name, since the elements of a batch repeat the same few names thousands of times. */
-const recent = new Map<string, readonly Intent[]>();
-const RECENT_MAX = 1024;
-
-function intentsOf(name: string): readonly Intent[] {
-  if (name.length > NAME_LENGTH_MAX) return [];
-  let intents = recent.get(name);
-  if (intents === undefined) {
-    const written = fold(name);
-    intents = INTENTS.filter(({ names }) => names.test(written));
-    if (recent.size >= RECENT_MAX) recent.clear();
-    recent.set(name, intents);
-  }
-  return intents;
 }

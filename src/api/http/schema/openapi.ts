@@ -70,7 +70,12 @@ async function describe(routes: readonly DescribedRoute[], fastifySwagger: typeo
     delete operation[OPTIONAL_BODY];
     delete operation.responses?.['304']?.content;
   }
-  return JSON.stringify(document);
+  return JSON.stringify(document, withWideIntegers);
+}
+
+/** Without a format, generated clients read an integer into 32 bits, which hold neither a revision nor a time. */
+function withWideIntegers(_name: string, value: { readonly type?: unknown } | null): unknown {
+  return [value?.type].flat().includes('integer') ? { ...value, format: 'int64' } : value;
 }
 
 /** Keeps the names of shared schemas in the OpenAPI document. */

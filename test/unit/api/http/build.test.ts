@@ -1,3 +1,4 @@
+import { Validator } from '@seriousme/openapi-schema-validator';
 import { Ajv2020 } from 'ajv/dist/2020.js';
 import t from 'tap';
 import type { ReplicaId } from '../../../../src/base/brand.js';
@@ -99,10 +100,24 @@ interface OpenApi {
   readonly paths: Readonly<Record<string, Readonly<Record<string, { readonly operationId: string }>>>>;
 }
 
+t.test('a public validator accepts the OpenAPI document', async (t) => {
+  const { json, text } = await ask('GET', '/openapi.json');
+  const validator = new Validator();
+  t.strictSame(await validator.validate(json), { valid: true });
+  t.doesNotThrow(() => validator.resolveRefs());
+  const formats = new Set<unknown>();
+  JSON.parse(text, (_name, value: { readonly type?: unknown; readonly format?: unknown } | null) => {
+    if ([value?.type].flat().includes('integer')) formats.add(value?.format);
+    return value;
+  });
+  t.strictSame([...formats], ['int64']);
+  t.matchStrict(text, /"name":"X-Kvorum-Client-Name"/);
+});
+
 t.test('the OpenAPI document describes the answers', async (t) => {
   const document = (await ask('GET', '/openapi.json')).json as unknown as OpenApi;
   t.equal(document.openapi, '3.1.0');
-  const ajv = new Ajv2020({ strict: false, allErrors: true });
+  const ajv = new Ajv2020({ formats: { int64: true }, strict: false, allErrors: true });
   ajv.addSchema(document, 'openapi');
   const operations = Object.values(document.paths).flatMap((path) => Object.values(path).map((o) => o.operationId));
   t.equal(new Set(operations).size, operations.length, 'operation ids are unique');
@@ -184,7 +199,7 @@ t.test('the OpenAPI document describes bodies as they are sent', async (t) => {
   t.notOk('content' in (get?.responses['304'] ?? {}), 'a 304 has no body');
   t.notMatch(text, /x-optional-body/);
 
-  const ajv = new Ajv2020({ strict: false });
+  const ajv = new Ajv2020({ formats: { int64: true }, strict: false });
   for (const [path, operations] of Object.entries(paths)) {
     for (const [method, { requestBody }] of Object.entries(operations)) {
       if (requestBody === undefined) continue;

@@ -99,11 +99,14 @@ t.test('the stream is as documented, follows the grants, and ends with its token
   t.strictSame(await next('session'), { replica: 'n1', user: 'reader', grants: [{ role: 'read' }], has_users: true });
   const view = await next('cluster');
   const { paths } = (await app.ask('GET', '/openapi.json')).json as {
-    paths: Record<string, { get: { responses: Record<200, { content: Record<string, { itemSchema: object }> }> } }>;
+    paths: Record<
+      string,
+      { get: { responses: Record<200, { content: Record<string, { 'x-item-schema': object }> }> } }
+    >;
   };
   const schema = assertDefined(paths['/admin/live']?.get.responses[200].content['text/event-stream'], 'a schema');
-  const ajv = new Ajv2020({ strict: false });
-  t.ok(ajv.validate(schema.itemSchema, view), ajv.errorsText());
+  const ajv = new Ajv2020({ formats: { int64: true }, strict: false });
+  t.ok(ajv.validate(schema['x-item-schema'], view), ajv.errorsText());
   access.follow({ ...known, users: USERS.map((user) => ({ ...user, grants: [{ role: 'write' }] })) });
   t.hasStrict(await next('session'), { grants: [{ role: 'write' }] });
   access.follow({ ...known, tokens: [] });

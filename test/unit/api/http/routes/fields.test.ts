@@ -66,6 +66,33 @@ t.test('an unknown name is refused where it asks for something that would not ha
   t.equal((await app.ask('PUT', '/kvs/a?more=1', { body: { value: 'x', more: 1 } })).status, 201, 'the causal API');
 });
 
+t.test('an unknown member of a body is refused, but an item may be sent back', async (t) => {
+  await app.ask('PUT', '/kv/state', { body: 'locked' });
+  const { json: item } = await app.ask('GET', '/kv/state');
+  const put = { op: 'put', key: 'door', value: 'open' };
+  const bodies: readonly (readonly [url: string, body: object, member: string])[] = [
+    ['/txn', JSON.parse('{"if":[{"key":"state","value":"locked","result":"NOT_EQUAL"}]}') as object, 'result'],
+    ['/txn', { if: [item] }, 'create_revision'],
+    ['/txn', { if: [{ key: 'state', exists: true, ttl_ms: 5 }] }, 'ttl_ms'],
+    ['/txn', { else: [{ ...put, ignore_value: true }] }, 'ignore_value'],
+    ['/kv/n/incr', { max: 5 }, 'max'],
+    ['/kv/', { key: 'door', value: 'open', revision: 7 }, 'revision'],
+    ['/kv/', { ...item, key: 'door', expires_at_ms: 1 }, 'expires_at_ms'],
+    ['/kv/mput', { entries: [{ key: 'door', value: 'open', mode: 'create' }] }, 'mode'],
+    ['/kv/mdelete', { keys: [{ key: 'state', value: 'other' }] }, 'value'],
+    ['/kv/state/persist', { dry_run: true }, 'dry_run'],
+    ['/admin/transfer-leader', { target: 'n2', gently: true }, 'gently'],
+  ];
+  for (const [url, body, member] of bodies) {
+    const detail = new RegExp(`^There is no member "${member}" here`);
+    t.matchStrict((await app.ask('POST', url, { body })).json, { status: 400, detail }, `${url}: ${member}`);
+  }
+  t.equal((await app.ask('GET', '/kv/door')).status, 404);
+  t.equal((await app.ask('PUT', '/kv/copy', { body: { ...item, note: null } })).status, 201);
+  t.equal((await app.ask('POST', '/kv/mput', { body: { entries: [item] } })).status, 200);
+  t.equal((await app.ask('POST', '/kv/mdelete', { body: { keys: [item] } })).status, 200);
+});
+
 t.test('ttl_ms', async (t) => {
   const at = '/keyspaces/likes/kv/a';
   const expiry = async (): Promise<unknown> => (await app.ask('GET', at)).json['expires_at_ms'];
