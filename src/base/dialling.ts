@@ -1,6 +1,7 @@
 /** The options of every outgoing connection, for networks on which Node's defaults fail. */
 import dns, { type LookupAddress } from 'node:dns';
 import type { LookupFunction } from 'node:net';
+import { callbackify } from 'node:util';
 import { clearTimeout, setTimeout } from './timers.js';
 
 /** Node gives up each address of a name but the last after this long. Its default, 250 ms, is below a distant round trip. */
@@ -44,12 +45,7 @@ function addressesOf(name: string): Promise<Addresses> {
   });
 }
 
-const lookup: LookupFunction = (name, _options, callback) => {
-  addressesOf(name).then(
-    (addresses) => callback(null, addresses),
-    (error: Error) => callback(error, []),
-  );
-};
+const lookup: LookupFunction = callbackify((name: string, _options: unknown) => addressesOf(name));
 
 /** With `autoSelectFamily`, Node asks `lookup` for all addresses. */
 export const DIALLING = { autoSelectFamily: true, autoSelectFamilyAttemptTimeout: ADDRESS_ATTEMPT_MS, lookup } as const;

@@ -216,6 +216,18 @@ function restoredStrings(log: Recorder): void {
     log.entry(log.command(callsOf(lines).map(callOf)));
 }
 
+/** The writes of COPY from another keyspace, to keys that exist and that do not. */
+function copiedKeys(log: Recorder): void {
+  const run = (lines: string): unknown => log.entry(log.command(callsOf(lines).map(callOf)));
+  run(`RPUSH a ${'v'.repeat(5000)}; copy.put s 1 0 0; copy.put s 2 0 0; copy.put t 1 0 5`);
+  run(`copy.put s 3 1 ${START_MS + 60_000}`);
+  const chunk = assertDefined(log.build.readChunkOf(log.reply(log.build.readChunkCall('a', null))), 'the list exists');
+  for (const replaces of [false, true]) {
+    const target = { key: 's', staging: 'staging', id: 7, replaces, isCopy: true };
+    log.entry(log.command([log.build.loadCall(target, { ...chunk, index: 0 })]));
+  }
+}
+
 /** The patches and additions of an undo, of each type, with conditions that hold and that fail. */
 function undoneElements(log: Recorder): void {
   const run = (lines: string): unknown => log.entry(log.command(callsOf(lines).map(callOf)));
@@ -346,6 +358,7 @@ export const SCENARIOS: readonly Scenario[] = [
   { name: 'leases', levels: [7, Infinity], record: leases },
   { name: 'undo and rewind', levels: [9, Infinity], record: reverts },
   { name: 'restored strings', levels: [10, Infinity], record: restoredStrings },
+  { name: 'copied keys', levels: [10, Infinity], record: copiedKeys },
   { name: 'undone elements', levels: [10, Infinity], record: undoneElements },
   { name: 'size limits', levels: [1, 2], record: sizeLimits },
   { name: 'the work budget', levels: [1, 2], record: workBudget },
