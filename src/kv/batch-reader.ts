@@ -1,9 +1,9 @@
-import { latin1ToBytes } from '../../native-like/bytes/index.js';
+import { latin1ToBytes, varintSize } from '../../native-like/bytes/index.js';
 import { LIMITS } from '../base/limits.js';
 import { stateStart } from './batch-notes.js';
 import { hasTime, leadOf, stampBytes, TIME_BYTES, timeOf } from './batch-time.js';
 import { ByteReader } from './byte-reader.js';
-import { copyBytes } from './byte-writer.js';
+import { ByteWriter, copyBytes } from './byte-writer.js';
 import { decodeCommand, readLevel, type DecodedCommand } from './command-decoder.js';
 import { BATCH, CALL, COMMAND, EXPIRING_PUT, OPERATION } from './command-fields.js';
 import { uncompressBatch } from './compressed-batch.js';
@@ -192,6 +192,26 @@ export function withoutLargeReceipt(payload: Uint8Array): Uint8Array {
   const rest = new Uint8Array(start + batch.length - end);
   copyBytes(rest, copyBytes(rest, 0, batch, 0, start), batch, end, batch.length);
   return rest;
+}
+
+/** The field of a command that only reads the key `-`: the decoder accepts no command without operations. */
+const IDLE_COMMAND = Uint8Array.of(BATCH.commands, 7, COMMAND.operations, 5, OPERATION.kind, 5, OPERATION.key, 1, 0x2d);
+
+/** Returns the uncompressed batch, in which the commands at the marked positions change nothing. */
+export function withIdleCommands(payload: Uint8Array, isIdle: readonly boolean[]): Uint8Array {
+  const reader = new BatchReader(payload);
+  const { source } = reader;
+  const writer = new ByteWriter();
+  let copied = 0;
+  for (let position = 0; reader.next() !== 'end'; position++) {
+    if (isIdle[position] !== true) continue;
+    const { commandEnd, commandStart } = reader;
+    writer.bytes(source, copied, commandStart - varintSize(commandEnd - commandStart) - 1);
+    writer.bytes(IDLE_COMMAND, 0, IDLE_COMMAND.length);
+    copied = commandEnd;
+  }
+  writer.bytes(source, copied, source.length);
+  return writer.take();
 }
 
 /** True if a leader may append a forwarded batch: it can be applied, and has neither a lead nor lookup hints. Never throws. */

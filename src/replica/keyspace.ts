@@ -33,6 +33,11 @@ export interface WriteWaiter {
    * for a write whose result cannot be had again, such as a pop.
    */
   readonly patienceMs?: number;
+  /**
+   * True once the write is no longer wanted. If this replica has yet to send it, or would send it again, it then has no effect:
+   * it is refused, or answered without replies.
+   */
+  readonly isWithdrawn?: (() => boolean) | undefined;
   /** Set if the waiter consults the local member, so that the write cannot be passed on to another replica. */
   readonly needsMember?: true;
   /**

@@ -12,10 +12,10 @@ import type { ReplyQueue } from './reply-queue.js';
 import { writeReply } from './reply-writer.js';
 
 /**
- * The time after its client's close in which a pop has to find an element. A check that a lost message or an election delays
- * would find later pushes, and their elements would be lost with the reply.
+ * The longest wait after its client's close that a pop outlives: its own wait, or that of an earlier command. A pop that
+ * a lost message or an election has delayed would find later pushes, and their elements would be lost with the reply.
  */
-const CLOSED_POP_MS = 50;
+export const CLOSED_POP_MS = 50;
 
 const UNBLOCKED: Outcome = { kind: 'reply', reply: { error: 'UNBLOCKED client unblocked via CLIENT UNBLOCK' } };
 

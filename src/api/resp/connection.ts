@@ -14,6 +14,7 @@ import { RisingClock } from '../../base/rising-clock.js';
 import type { Reply } from '../../commands/types.js';
 import type { CommandResult, KvReader } from '../../kv/types.js';
 import type { Keyspace, ReadWaiter, WriteWaiter } from '../../replica/router.js';
+import { CLOSED_POP_MS } from './blocking-call.js';
 import type { BufferHolder, BufferPool } from './buffer-pool.js';
 import { addressText, trackerOf, type Client, type ClientBuffers, type ServerView } from './client.js';
 import { lingeringClose } from './lingering-close.js';
@@ -155,6 +156,9 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   #awaitsAccepts = false;
   /** The client's input has ended. */
   #hasReadAll = false;
+  /** When the requests of a closed client last went on; null before the close. */
+  #wentOnMs: number | null = null;
+  hasWaitedSinceClose = false;
   /** The socket has failed or closed, so replies are discarded. */
   #isUnreachable = false;
   /** The server has ended the input of a client that awaits replies, and that may go on sending. */
@@ -440,6 +444,10 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     const scanner = this.#scanner;
     this.#stalled = false;
     this.server.router.accounts.nowMs = nowMs;
+    if (this.#wentOnMs !== null) {
+      this.hasWaitedSinceClose ||= nowMs - this.#wentOnMs > CLOSED_POP_MS;
+      this.#wentOnMs = nowMs;
+    }
     const { commandsPerTurn, turnMs } = this.server.limits;
     const busyBeforeMs = this.#busyMs;
     let budget = commandsPerTurn;
@@ -788,6 +796,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   #onClientClosed(): void {
     if (this.#closed) return;
     this.#hasReadAll = true;
+    this.#wentOnMs ??= this.server.clock.monotonicMs();
     this.#data.blocking?.endIfClientClosed();
     this.scheduleFlush();
   }

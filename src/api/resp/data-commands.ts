@@ -63,6 +63,8 @@ export interface DispatchedConnection extends Client, ReadWaiter, Omit<ReadingCo
   readonly quotaName: string | null;
   /** The client has closed the connection, or its half of it. The received requests still run, until one of them blocks. */
   readonly hasClientClosed: boolean;
+  /** The requests of a closed client have waited for longer than a pop may. */
+  readonly hasWaitedSinceClose: boolean;
   /** The server answers the received requests and then closes the connection, so that the client goes elsewhere. */
   readonly isReleased: boolean;
   lastCommand: string;
@@ -312,6 +314,7 @@ export class DataCommands implements Started {
       redirection(connection, keys, isRead) ??
       (isRead ? readAs(connection) : (writeRefusal(connection) ?? currentConsistency(keyspace)));
     if (consistency instanceof Refusal) connection.replies.refuse(command, consistency, nowMs);
+    else if (!isRead && connection.hasWaitedSinceClose) connection.dismiss();
     else {
       for (const key of keys) account.recency.use(useHashOf(key));
       // A blocked command may wait for ever, and its arguments have a bound of their own.

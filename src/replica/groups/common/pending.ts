@@ -13,7 +13,7 @@ const NONE: readonly WriteBatch[] = [];
 export interface WriteBatch {
   /** A sequence number of this member, never derived from client input. Negative for renewals (`isUnordered`). */
   readonly id: number;
-  readonly payload: Uint8Array;
+  payload: Uint8Array;
   waiters: readonly WriteWaiter[];
   readonly tokens: readonly number[];
   /** The consistency level of each command in a leaderless group; null if the local replica suffices for all. */
@@ -26,6 +26,8 @@ export interface WriteBatch {
   readonly needsLeader: boolean;
   /** True if the payload has a tag, so that no other batch has the same bytes. */
   readonly isTagged?: boolean;
+  /** True if a waiter has `isWithdrawn`. */
+  readonly mayBeWithdrawn?: boolean;
   /** Set once the batch has timed out for its waiters without `patienceMs`. It is then never proposed again. */
   isOverdue?: true;
   /**

@@ -72,6 +72,7 @@ export abstract class Writes implements ResultSink {
   #seenCounter = 0;
   /** The estimated work of the open batch. */
   #weight = 0;
+  #mayBeWithdrawn = false;
   #reads: InterleavedReads | null = null;
   #nextId = 1;
   #reader: KvReader | null = null;
@@ -171,6 +172,7 @@ export abstract class Writes implements ResultSink {
       return waiter.onError(token, toKvorumError(error));
     }
     this.#weight += weightOf(command);
+    this.#mayBeWithdrawn ||= waiter.isWithdrawn !== undefined;
     this.#enqueued(waiter, token, level, seenCounter);
     this.#sealIfHeavy();
   }
@@ -291,6 +293,7 @@ export abstract class Writes implements ResultSink {
       payload: needsLeader ? payload : (compressor?.pack(payload, this.#tokens.length) ?? payload),
       needsLeader,
       isTagged: tag !== null,
+      mayBeWithdrawn: this.#mayBeWithdrawn,
       answered: 0,
       waiters: this.#waiters,
       tokens: this.#tokens,
@@ -304,6 +307,7 @@ export abstract class Writes implements ResultSink {
     this.#tokens = [];
     this.#levels = null;
     this.#seenCounter = this.#weight = 0;
+    this.#mayBeWithdrawn = false;
     this.#options.pacer?.onSealed(batch);
     return batch;
   }

@@ -3,6 +3,7 @@ import type { Mutable } from '../../../base/mutable.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { Entry } from '../../../engines/entry.js';
 import type { ReplayRequest, ReplayResponse } from '../../../engines/messages.js';
+import { withIdleCommands } from '../../../kv/batch-reader.js';
 import { uncompressBatch } from '../../../kv/compressed-batch.js';
 import type { Command, CommandResult, KvReader } from '../../../kv/types.js';
 import { BatchBuilder, type KvStateMachine } from '../../../state-machine/index.js';
@@ -24,6 +25,10 @@ const TICKET_MIN = 2 ** 48;
 
 /** Stands in for a waiter that has been answered. */
 const NOBODY: WriteWaiter = { onPut: () => undefined, onResult: () => undefined, onError: () => undefined };
+
+function isWithdrawn(waiter: WriteWaiter): boolean {
+  return waiter.isWithdrawn?.() === true;
+}
 
 function patientUntilMs({ proposedMs, waiters }: WriteBatch): number {
   return proposedMs + waiters.reduce((longestMs, { patienceMs = 0 }) => Math.max(longestMs, patienceMs), 0);
@@ -149,6 +154,8 @@ export abstract class OrderedWrites extends Writes {
    */
   protected send(batch: WriteBatch, leader: ReplicaId | null, term: Term): void {
     const { executor, self } = this.#options;
+    if (batch.mayBeWithdrawn === true && batch.waiters.some(isWithdrawn))
+      batch.payload = withIdleCommands(batch.payload, batch.waiters.map(isWithdrawn));
     const isBehindRequest = this.#lastTicket > 0 && !isUnordered(batch) && this.table.hasRequests;
     const isRequest = batch.needsLeader || batch.answered > 0 || isBehindRequest;
     const id = isRequest ? this.#nextTicket() : batch.id;

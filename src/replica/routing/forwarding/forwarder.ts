@@ -41,6 +41,8 @@ interface Read extends Forwarded {
 interface Write extends Forwarded {
   /** The write's sequence number within its group's queue. */
   readonly order: number;
+  /** See WriteWaiter. */
+  readonly isWithdrawn: (() => boolean) | undefined;
 }
 
 /** The forwarded writes of one group, which must be applied in the order of their arrival. */
@@ -168,11 +170,11 @@ export class Forwarder {
     });
   }
 
-  write(group: GroupId, body: Uint8Array, waitMs: number | undefined, onAnswer: Write['onAnswer']): void {
+  write(group: GroupId, body: Uint8Array, waitMs: number | undefined, onAnswer: Write['onAnswer'], isWithdrawn?: () => boolean): void {
     if (this.#stopped !== null) return onAnswer({ kind: 'error', error: this.#stopped });
     const queue = this.#queueOf(group);
     const { deadlineMs, untilMs } = this.#forwarded(body, waitMs, onAnswer); // A spread would cost a microsecond.
-    queue.waiting.push({ body, deadlineMs, untilMs, onAnswer, order: ++queue.count });
+    queue.waiting.push({ body, deadlineMs, untilMs, onAnswer, isWithdrawn, order: ++queue.count });
     if (queue.waiting.length === 1) this.#sendWaiting(group, queue);
   }
 
@@ -269,8 +271,8 @@ export class Forwarder {
         if ((queue.waiting[0] as Write).order <= queue.floorOrder) return this.#awaitFloor(group, queue, to);
       }
       const write = queue.waiting.shift() as Write;
-      if (write.order < queue.done) {
-        // A later write has taken effect, so resending this one would reorder them.
+      // Once a later write has taken effect, resending this one would reorder them.
+      if (write.order < queue.done || write.isWithdrawn?.() === true) {
         this.#refuse(group, write, queue.refusal);
         continue;
       }

@@ -194,7 +194,7 @@ export class RemotePartition implements Keyspace {
     const onAcknowledged = options?.onAcknowledged;
     this.isUsed = true;
     this.pendingWrites++;
-    this.#forwarder.write(this.group, body, options?.waitMs, (answer) => {
+    const onAnswer: OnAnswer = (answer) => {
       this.pendingWrites--;
       this.#beginAnswer(answer);
       if (answer.acknowledged !== undefined) onAcknowledged?.(answer.acknowledged);
@@ -209,7 +209,8 @@ export class RemotePartition implements Keyspace {
         waiter.onResult(token, answer.result);
       } else waiter.onError(token, new KvorumError('outcome_unknown', 'The forwarded write got the answer to a read'));
       this.isAnswering = false;
-    });
+    };
+    this.#forwarder.write(this.group, body, options?.waitMs, onAnswer, waiter.isWithdrawn);
   }
 
   #takeRequest(given: WriteOptions | undefined): Uint8Array {

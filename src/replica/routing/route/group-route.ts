@@ -399,6 +399,7 @@ export class GroupRoute implements PartitionKeyspace {
     if (!this.isUnderRepair) return this.remote.submit(command, waiter, token, options);
     const observing: WriteWaiter = {
       author: waiter.author,
+      isWithdrawn: waiter.isWithdrawn,
       onPut: (...answer) => waiter.onPut(...answer),
       onResult: (...answer) => waiter.onResult(...answer),
       onError: (_token, error) => waiter.onError(token, this.#onForwardError(error)),

@@ -147,7 +147,7 @@ export class BlockedCall implements Queued {
     else this.#serveQueues(() => this.#goOn());
   }
 
-  /** Ends the call with `outcome`, unless a write in flight gets an element, which is then the reply. */
+  /** Ends the call with `outcome`, unless a write that has been sent gets an element, which is then the reply. */
   interrupt(outcome: Outcome): void {
     if (this.#isWriting) this.#interruption ??= outcome;
     else this.#end(outcome);
@@ -220,6 +220,8 @@ export class BlockedCall implements Queued {
   #goOn(): void {
     this.#startTimer();
     if (this.#isExpired && this.#hasFoundNothing) this.#end(TIMED_OUT);
+    // A forwarded attempt cannot be withdrawn, so a check first shows that it need not wait for a leader.
+    else if (!this.#isChecked && this.#places[this.#untraced]?.queue.isRemote === true) this.#check();
     else if (this.#untraced < this.#places.length) this.#attempt(this.#place(this.#untraced));
     else if (!this.#isChecked || this.#isExpired) this.#check();
     else this.#block();
@@ -348,6 +350,7 @@ export class BlockedCall implements Queued {
     return {
       author: this.request.author,
       patienceMs: this.#host.runtime.cutOffMs,
+      isWithdrawn: () => this.#interruption !== null,
       onPut: () => {
         throw new InvariantViolation('a call is answered with a result');
       },

@@ -127,6 +127,50 @@ for (const [how, close] of Object.entries(CLOSES)) {
   });
 }
 
+const POPS = [
+  ['BLPOP jobs 0', 'RPUSH jobs a', 'LLEN jobs', ':1'],
+  ['BLMOVE jobs {jobs}:busy LEFT LEFT 0', 'RPUSH jobs a', 'LLEN jobs', ':1'],
+  ['BLMPOP 0 1 jobs LEFT', 'RPUSH jobs a', 'LLEN jobs', ':1'],
+  ['BZPOPMIN ranks 0', 'ZADD ranks 1 a', 'ZCARD ranks', ':1'],
+  ['XREADGROUP GROUP g c BLOCK 0 STREAMS s >', 'XADD s * f v', 'XPENDING s g - + 9', '*0'],
+] as const;
+
+for (const partitions of [1, 4]) {
+  t.test(`with ${partitions} partitions, a pop that an outage has delayed takes no later push`, async (t) => {
+    const keyspaces = { default: { engine: 'raft', partitions } };
+    const { cluster, connectTo, sleep } = await startVirtualRedis(t, { replicas: 3, keyspaces });
+    const pusher = connectTo(cluster.node('n1'));
+    const ask = async (...commands: readonly string[]): Promise<string[]> => {
+      pusher.send(...commands);
+      await sleep(1200);
+      return pusher.take();
+    };
+    await ask('XGROUP CREATE s g $ MKSTREAM');
+    for (const [pop, push, count, untouched] of POPS) {
+      for (const before of [[], ['INCR done']]) {
+        for (const group of cluster.node('n1').replica.members.keys()) await cluster.lead('n1', group);
+        const [worker, other] = [connectTo(cluster.node('n3')), connectTo(cluster.node('n3'))];
+        cluster.isolate('n3');
+        await sleep(10);
+        worker.send(...before, pop);
+        other.send('INCR beside');
+        await sleep(10);
+        worker.emit('end');
+        await sleep(60);
+        await ask(push);
+        cluster.isolate('n3', false);
+        await sleep(2000);
+        t.strictSame(
+          [await ask(count, 'GETDEL done', 'GETDEL beside'), worker.take(), worker.isClosed],
+          [[untouched, before.length > 0 ? '1' : '$-1', '1'], before.length > 0 ? [':1'] : [], true],
+          [...before, pop].join('; '),
+        );
+        await ask('DEL jobs', 'DEL ranks', 'XTRIM s MAXLEN 0');
+      }
+    }
+  });
+}
+
 t.test('input that the replica has not read yet is run after its replies have failed', async (t) => {
   const { client, server } = await openRespSession(t);
   const pairs = 2000;
