@@ -2,6 +2,9 @@
 
 const CHANNEL_PREFIX = '__key';
 
+/** The channel on which a RESP2 client gets the invalidations of client tracking, which arise at its own replica. */
+export const INVALIDATION_CHANNEL = '__redis__:invalidate';
+
 /** The channel on which the events of one key are published begins like this. */
 export function keyspacePrefix(database: number): string {
   return `__keyspace@${database}__:`;
@@ -10,6 +13,11 @@ export function keyspacePrefix(database: number): string {
 /** The channel on which the keys of one event are published begins like this. */
 export function keyeventPrefix(database: number): string {
   return `__keyevent@${database}__:`;
+}
+
+/** True for a channel, or a pattern, that is meant for keyspace events alone. */
+export function isEventChannel(name: string): boolean {
+  return name.startsWith(CHANNEL_PREFIX);
 }
 
 /** False if a subscription cannot match an event of the database, or without one, of any database. */

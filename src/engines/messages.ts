@@ -26,7 +26,7 @@ export interface Published {
   readonly type: 'published';
   readonly from: ReplicaId;
   readonly to: ReplicaId;
-  /** Sequence number among the messages that the sender has published to peers since it started. */
+  /** Ascends during one run of the sender's process. */
   readonly id: number;
   /** The encoded PublishedBody (peer.proto). */
   readonly body: Uint8Array;
@@ -52,7 +52,24 @@ export interface Subscribed {
   }[];
 }
 
-export type PubSubMessage = Published | Subscribed;
+interface ReportedMessage {
+  readonly id: number;
+  readonly ageMs: number;
+}
+
+/** The last messages that the sender cannot send again (`PublishReport` in peer.proto). */
+export interface PublishReport {
+  readonly type: 'publishReport';
+  readonly from: ReplicaId;
+  readonly to: ReplicaId;
+  readonly lastId: number;
+  readonly channels: readonly { readonly name: Uint8Array; readonly shard: boolean; readonly last: ReportedMessage | null }[];
+  readonly unlisted: ReportedMessage | null;
+  readonly skippedEvents: ReportedMessage | null;
+  readonly isLast: boolean;
+}
+
+export type PubSubMessage = Published | Subscribed | PublishReport;
 
 /** A replica's wall clock reading, sent to the other members of a group with expiring keys. Not seen by engines. */
 export interface ClockMessage {
@@ -434,6 +451,7 @@ const PROTOCOLS_OF: Readonly<Record<EngineMessage['type'], readonly Protocol[]>>
   clientAnswer: [],
   published: [],
   subscribed: [],
+  publishReport: [],
   readRoundRequest: [],
   readRoundResponse: [],
   diskReport: [],
@@ -454,7 +472,7 @@ export function isClientMessage(message: EngineMessage): message is ClientMessag
 }
 
 export function isPubSubMessage(message: EngineMessage): message is PubSubMessage {
-  return message.type === 'published' || message.type === 'subscribed';
+  return message.type === 'published' || message.type === 'subscribed' || message.type === 'publishReport';
 }
 
 export function isReadRoundMessage(message: EngineMessage): message is ReadRoundMessage {

@@ -71,10 +71,10 @@ export class ChangeHistory {
   /** The revision of the last flush of all keys; 0 if there was none. */
   flushed = 0;
   listedMax = LISTED_MAX;
-  /** Callback before a flush with too many keys to list. Without a pinned checkpoint, the history skips the flush. */
+  /** Callback before a flush with too many keys to list. Without a pinned checkpoint, nobody can list them later. */
   pinBase: () => PinnedBase | null = () => null;
   /** Callback that takes over the keys of such a flush, and closes them. */
-  onUnlisted: (keys: FlushedKeys) => void = (keys) => keys.close();
+  onUnlisted: (keys: FlushedKeys | null) => void = (keys) => keys?.close();
   /**
    * One row for each change of a command, in revision order; the last one notes the revision's cause. A row without a
    * key stands for a run of plain puts, whose payload is its source, or else for a revision without changes.
@@ -102,6 +102,8 @@ export class ChangeHistory {
   /** The ring slot of revision `last`. */
   #lastSlot = FIRST_CAPACITY - 1;
   #bytes = 0;
+  /** The revision of the last flush whose deletions are not listed; 0 if there was none. */
+  #unlisted = 0;
   /** The revisions that the last jump has left out. */
   #unused = { after: 0, last: 0 };
 
@@ -154,8 +156,9 @@ export class ChangeHistory {
   }
 
   /** Records a flush without its deletions. `changes` are those that its command has made afterwards. */
-  commitUnlisted(keys: FlushedKeys, changes: ReadonlyMap<KeyString, Item | null>): void {
+  commitUnlisted(keys: FlushedKeys | null, changes: ReadonlyMap<KeyString, Item | null>): void {
     this.commit(changes);
+    this.#unlisted = this.last;
     this.onUnlisted(keys);
   }
 
@@ -212,12 +215,6 @@ export class ChangeHistory {
     const { item, key } = this.#putAt(source, at, revision);
     const { end, expiresAtMs = 0, start } = item;
     return { operations: [{ op: 'put', key, value: source.subarray(start, end), expiresAtMs }] };
-  }
-
-  /** Skips a revision with too many changes to list, and drops all earlier ones. */
-  skip(): void {
-    this.#next();
-    this.trim(0, 0);
   }
 
   /** Skips the revisions up to `revision`. The history has no gaps, so the owner reads the earlier ones, which are then dropped. */
@@ -289,7 +286,7 @@ export class ChangeHistory {
    */
   mayHaveWritten(keys: ReadonlyMap<KeyString, Revision>, onProgress: () => void): boolean {
     const from = this.resumeAt(Math.min(...keys.values()));
-    if (from < this.first) return true;
+    if (from < this.first || from <= this.#unlisted) return true;
     for (let revision = from; revision <= this.last; revision++) {
       if (revision % PROGRESS_REVISIONS === 0) onProgress();
       const isWatched = (key: KeyString): boolean => revision >= (keys.get(key) ?? Infinity);

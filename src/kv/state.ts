@@ -738,8 +738,7 @@ export class KvState implements KvReader {
       for (const id of orphans) this.elements.release(id);
     }
     assert(this.#keys + this.#blind >= 0, 'the number of keys is not negative');
-    if (unlisted !== null) this.history?.commitUnlisted(unlisted, changes);
-    else if (deleted === null) this.history?.skip();
+    if (deleted === null) this.history?.commitUnlisted(unlisted, changes);
     else if (changesKeys) this.history?.commit(deleted.length === 0 ? changes : new Map([...deleted, ...changes]));
   }
 

@@ -633,6 +633,12 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     if (replies.unsentBytes > PUSH_COUNTED_BYTES) this.#countBuffers();
   }
 
+  onMissedMessages(): void {
+    if (this.closing) return;
+    this.server.warn('subscriber_disconnected', { client: this.address, detail: 'It may have missed a message' });
+    this.dismiss();
+  }
+
   announceSubscriptions(): void {
     this.#isAnnouncementDue = true;
   }

@@ -10,6 +10,9 @@ import type { SubscriberShare, SubscriptionBudget } from './subscription-budget.
 export interface PushTarget {
   readonly version: RespVersion;
   push(bytes: Uint8Array): void;
+  holdReplies(work: Promise<void>): void;
+  /** Closes the connection, because a Redis client expects a gap only then. */
+  onMissedMessages(): void;
 }
 
 interface Subscribed extends Readonly<Record<SubscriptionKind, Set<string>>> {
@@ -92,7 +95,10 @@ export class ClientSubscriber implements Subscriber {
   /** Publishes a message from this replica, and returns the number of its receivers. */
   publish(message: PublishedBody): number {
     this.hasPublished = true;
-    return this.#pubsub.publish(message);
+    const count = this.#pubsub.publish(message);
+    const arrived = this.#pubsub.peers?.isIntroducing === true ? this.awaitDelivery() : null;
+    if (arrived !== null) this.#target.holdReplies(arrived);
+    return count;
   }
 
   /**
@@ -104,6 +110,10 @@ export class ClientSubscriber implements Subscriber {
     let onDelivered: () => void;
     if (this.#pubsub.peers?.whenDelivered(() => onDelivered()) !== true) return null;
     return new Promise((resolve) => void (onDelivered = resolve));
+  }
+
+  onGap(): void {
+    this.#target.onMissedMessages();
   }
 
   onDelivery(delivery: Delivery): void {

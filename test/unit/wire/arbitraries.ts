@@ -314,6 +314,17 @@ const anySubscribed: fc.Arbitrary<EngineMessage> = fc.record({
   names: fc.array(fc.record({ kind: fc.nat(2), name: bytes, subscribers: fc.nat(1000) }), { maxLength: 4 }),
 });
 
+const reported = fc.option(fc.record({ id: number, ageMs: number }));
+const anyPublishReport: fc.Arbitrary<EngineMessage> = fc
+  .record({
+    lastId: number,
+    channels: fc.array(fc.record({ name: bytes, shard: flag, last: reported }), { maxLength: 3 }),
+    unlisted: reported,
+    skippedEvents: reported,
+    isLast: flag,
+  })
+  .map((fields) => ({ type: 'publishReport', ...ROUTE, ...fields }));
+
 const anyDiskReport: fc.Arbitrary<EngineMessage> = fc
   .record({ writeBytes: number, drainBytes: number, deleteBytes: number, isLagging: flag, isCongested: flag })
   .map((fields) => ({ type: 'diskReport', ...ROUTE, ...fields }));
@@ -427,6 +438,7 @@ export const anyEnvelope: fc.Arbitrary<WireEnvelope> = fc.record({
     anyClient,
     anyPublished,
     anySubscribed,
+  anyPublishReport,
     anyReadRound,
     anyDiskReport,
     anyRepair,

@@ -1,5 +1,6 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { Principal } from '../../../access/principal.js';
+import { INVALIDATION_CHANNEL } from '../../../base/event-channels.js';
 import { LIMITS } from '../../../base/limits.js';
 import type { ExceededShare, Share } from '../../../base/shares.js';
 import type { KeyString } from '../../../kv/types.js';
@@ -10,7 +11,6 @@ import type { Broadcasts } from './broadcasts.js';
 import type { KeyTable, Read } from './key-table.js';
 import { OwnWrites } from './own-writes.js';
 
-const CHANNEL = '__redis__:invalidate';
 /** The heap of a prefix besides its text. */
 const PREFIX_BYTES = 400;
 const MESSAGE_KEYS_MAX = 256;
@@ -293,7 +293,7 @@ function mayRead({ principal }: TrackingClient, { key, keyspace }: NamedKey): bo
 const out = new ReplyWriter();
 
 function encodeInvalidation(keys: readonly NamedKey[] | null, version: RespVersion): Uint8Array {
-  const head = version === 3 ? ['invalidate'] : ['message', CHANNEL];
+  const head = version === 3 ? ['invalidate'] : ['message', INVALIDATION_CHANNEL];
   out.version = version;
   out.push(head.length + 1);
   for (const word of head) out.byteString(word);

@@ -5,10 +5,16 @@ import type { ChangeFeed } from '../../change-feed.js';
 import type { EventOutlet, EventPiece } from '../../committed-messages.js';
 import { isDamage } from '../../damage-errors.js';
 
+export interface EventFeed extends ChangeFeed {
+  /** The oldest revision whose events are known. */
+  readonly firstWithEvents: Revision;
+  keepCauses(isOn: boolean): void;
+}
+
 /** Reads the keyspace events of one entry from the change feed. All members find the same events in the same order. */
 export class EntryEvents {
   readonly #group: GroupId;
-  readonly #feed: ChangeFeed;
+  readonly #feed: EventFeed;
   readonly #outlet: EventOutlet;
   readonly #onPiece: (piece: EventPiece) => void;
   readonly #stopListening: () => void;
@@ -17,7 +23,7 @@ export class EntryEvents {
   #ordinal = 0;
 
   /** Precedes the entry. */
-  constructor(group: GroupId, feed: ChangeFeed, outlet: EventOutlet, onPiece: (piece: EventPiece) => void) {
+  constructor(group: GroupId, feed: EventFeed, outlet: EventOutlet, onPiece: (piece: EventPiece) => void) {
     this.#group = group;
     this.#feed = feed;
     this.#outlet = outlet;
@@ -41,7 +47,7 @@ export class EntryEvents {
   *#events(): Generator<KeyNotice> {
     const feed = this.#feed;
     try {
-      for (this.#next = Math.max(this.#next, feed.first); this.#next <= feed.last; this.#next++)
+      for (this.#next = Math.max(this.#next, feed.firstWithEvents); this.#next <= feed.last; this.#next++)
         yield* eventsOf(feed.at(this.#next as Revision), feed.causeOf(this.#next as Revision));
     } catch (error) {
       if (!isDamage(error)) throw error;

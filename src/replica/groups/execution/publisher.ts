@@ -2,9 +2,8 @@ import type { GroupId, Term } from '../../../base/brand.js';
 import type { Entry } from '../../../engines/entry.js';
 import { messagesIn } from '../../../kv/batch-notes.js';
 import { lagMsOf, lagOf, timeOf } from '../../../kv/batch-time.js';
-import type { ChangeFeed } from '../../change-feed.js';
 import { eventStreamOf, type Backlog, type EventPiece } from '../../committed-messages.js';
-import { EntryEvents } from './entry-events.js';
+import { EntryEvents, type EventFeed } from './entry-events.js';
 
 /** The age from which a member has missed an entry, and so its subscribers may have missed the leader's events. */
 const LATE_MS = 1000;
@@ -12,7 +11,7 @@ const LATE_MS = 1000;
 export interface EntryPublisherOptions {
   readonly group: GroupId;
   readonly backlog: Backlog;
-  readonly feed: ChangeFeed & { keepCauses(isOn: boolean): void };
+  readonly feed: EventFeed;
   /** The group's time and the cluster time. */
   readonly time: { nowMs(): number };
   readonly agreed: { nowMs(): number };

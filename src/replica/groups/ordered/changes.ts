@@ -57,6 +57,11 @@ export class AppliedChanges implements ChangeFeed {
     return Math.max(this.#history.first, this.flushes.listedFrom) as Revision;
   }
 
+  /** Unlike `first`, not past a flush whose deletions are not listed. Such a flush has no keyspace events. */
+  get firstWithEvents(): Revision {
+    return this.#history.first;
+  }
+
   get last(): Revision {
     return this.#history.last;
   }

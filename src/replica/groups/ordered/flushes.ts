@@ -34,7 +34,7 @@ export class KeptFlushes implements UnlistedFlushes {
       this.release();
       this.kept = keys;
       this.#previous = this.#last;
-      this.#last = keys.revision;
+      this.#last = history.last;
     };
   }
 

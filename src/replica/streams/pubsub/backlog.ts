@@ -3,6 +3,7 @@ import type { Clock } from '../../../base/clock.js';
 import { countMessages, decodeMessages } from '../../../kv/batch-notes.js';
 import type { Backlog, CommittedMessages, EventOutlet } from '../../committed-messages.js';
 import type { MessagePosition, PublishedBody } from './codec.js';
+import type { Mark, RecentMessages } from './recent.js';
 
 /** For how long messages are kept: longer than an election takes. */
 export const BACKLOG_MS = 30_000;
@@ -26,6 +27,7 @@ export type Audience = 'all' | 'deduplicating' | 'local' | { readonly peer: Repl
 export interface BacklogHost {
   readonly clock: Pick<Clock, 'monotonicMs'>;
   readonly events: EventOutlet;
+  readonly recent: Pick<RecentMessages, 'mark' | 'onUnlisted'>;
   publish(message: PublishedBody, position: MessagePosition, audience: Audience): void;
   /** See PubSubPeers. */
   whenDelivered(done: () => void): boolean;
@@ -35,6 +37,8 @@ interface Kept {
   readonly entry: CommittedMessages;
   readonly appliedMs: number;
   readonly bytes: number;
+  /** Follows the entry's messages if this replica has sent them to the peers; otherwise null. */
+  sent: Mark | null;
 }
 
 /** The kept entries of one group that this replica has not sent, oldest first. */
@@ -80,7 +84,7 @@ export class MessageBacklog implements Backlog {
   /** Sends an entry whose age is exact, and keeps it for a peer whose link is down. */
   announce(entry: CommittedMessages): void {
     this.#offer(entry, entry.ageMs, 'all');
-    this.#add(entry);
+    this.#add(entry).sent = this.#host.recent.mark();
     this.#trim();
   }
 
@@ -106,7 +110,7 @@ export class MessageBacklog implements Backlog {
     const bytes = ENTRY_BYTES + entry.messages.length + MESSAGE_BYTES * countMessages(entry.messages);
     // The messages are copied, because a view would hold the whole entry in memory.
     const copy = { ...entry, messages: new Uint8Array(entry.messages) };
-    const kept = { entry: copy, appliedMs: this.#host.clock.monotonicMs(), bytes };
+    const kept = { entry: copy, appliedMs: this.#host.clock.monotonicMs(), bytes, sent: null };
     this.#kept.add(kept);
     this.#bytes += bytes;
     return kept;
@@ -128,18 +132,29 @@ export class MessageBacklog implements Backlog {
     this.#owed.delete(group);
     for (const kept of unsent) {
       const ageMs = this.#ageOf(kept, term);
-      if (ageMs <= BACKLOG_MS) this.#offer(kept.entry, ageMs, 'deduplicating');
+      if (ageMs > BACKLOG_MS) continue;
+      this.#offer(kept.entry, ageMs, 'deduplicating');
+      kept.sent = this.#host.recent.mark();
     }
+  }
+
+  /** Drops the entries that `resend` would leave out, so that a report can name them. */
+  expire(): void {
+    for (const kept of this.#kept) if (this.#ageOfCopy(kept) > BACKLOG_MS) this.#drop(kept);
   }
 
   /** Sends copies of all kept entries to a peer that may have missed them, because its link was down. */
   resend(peer: ReplicaId): void {
     for (const kept of this.#kept) {
-      const { appliedMs, entry } = kept;
-      const isUnsent = this.#groups.get(entry.group)?.unsent.has(kept) === true;
-      const ageMs = isUnsent ? this.#ageOf(kept, entry.term) : entry.ageMs + this.#host.clock.monotonicMs() - appliedMs;
-      if (ageMs <= BACKLOG_MS) this.#offer(entry, ageMs, { peer });
+      const ageMs = this.#ageOfCopy(kept);
+      if (ageMs <= BACKLOG_MS) this.#offer(kept.entry, ageMs, { peer });
     }
+  }
+
+  #ageOfCopy(kept: Kept): number {
+    const { appliedMs, entry } = kept;
+    const isUnsent = this.#groups.get(entry.group)?.unsent.has(kept) === true;
+    return isUnsent ? this.#ageOf(kept, entry.term) : entry.ageMs + this.#host.clock.monotonicMs() - appliedMs;
   }
 
   /** Sends the kept messages of this replica's clients and all before them, so that no later PUBLISH overtakes them. */
@@ -170,6 +185,7 @@ export class MessageBacklog implements Backlog {
     const backlog = this.#groups.get(group);
     this.#kept.delete(kept);
     this.#bytes -= kept.bytes;
+    if (kept.sent !== null) this.#host.recent.onUnlisted(kept.sent);
     backlog?.unsent.delete(kept);
     backlog?.undelivered.delete(kept);
     if (backlog?.unsent.size !== 0) return;

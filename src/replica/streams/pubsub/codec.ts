@@ -62,6 +62,6 @@ export function decodeNames(names: Subscribed['names']): readonly SubscribedName
   });
 }
 
-function textOf(bytes: Uint8Array): string {
+export function textOf(bytes: Uint8Array): string {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('latin1');
 }

@@ -14,8 +14,9 @@ import {
 import { BACKLOG_MS, type MessageBacklog } from './backlog.js';
 import type { PublishedBody } from './codec.js';
 import type { DeliveredPositions } from './delivered.js';
-import { keyeventPrefix, keyspacePrefix } from '../../../base/event-channels.js';
-import type { Subscriptions } from './subscriptions.js';
+import { keyeventPrefix, keyspacePrefix, mayCarryEvents } from '../../../base/event-channels.js';
+import type { RecentMessages } from './recent.js';
+import type { SubscriptionKind, Subscriptions } from './subscriptions.js';
 
 /** The size at which a piece ends. One script may cause 400,000 events, each of which repeats its key. */
 const PIECE_BYTES = 64 * 1024;
@@ -30,8 +31,6 @@ export interface EventSettings {
   databaseOf(keyspace: string): number;
   /** Whether a member of this replica serves the partition. */
   holds(database: number, partition: number): boolean;
-  /** Called when local subscribers have missed events of the database. */
-  onGap(database: number): void;
 }
 
 /** The broker, as keyspace events use it. */
@@ -39,6 +38,8 @@ interface Broker {
   readonly subscriptions: Pick<Subscriptions<unknown>, 'eventNames' | 'incomplete'>;
   readonly backlog: Pick<MessageBacklog, 'announce' | 'deliver'>;
   readonly delivered: Pick<DeliveredPositions, 'add' | 'has'>;
+  readonly recent: Pick<RecentMessages, 'onSkippedEvents'>;
+  onGap(isChosen: (kind: SubscriptionKind, name: string) => boolean): void;
   deliver(message: PublishedBody): void;
   publish(message: PublishedBody): number;
 }
@@ -71,7 +72,9 @@ export class KeyspaceEvents implements EventOutlet {
   wants(group: GroupId): boolean {
     if (this.settings === null) return false;
     if (this.#awaitedUntilMs > 0 && this.#clock.monotonicMs() > this.#awaitedUntilMs) this.#awaitedUntilMs = 0;
-    return (this.#hasSubscribers || this.#awaitedUntilMs > 0) && this.#databaseOf(group) >= 0;
+    if (this.#hasSubscribers || this.#awaitedUntilMs > 0) return this.#databaseOf(group) >= 0;
+    this.#pubsub.recent.onSkippedEvents();
+    return false;
   }
 
   #databaseOf(group: GroupId): number {
@@ -86,6 +89,12 @@ export class KeyspaceEvents implements EventOutlet {
   arisesHere(stream: string): boolean {
     const parsed = parseEventStream(stream);
     return parsed?.isLeaderless === true && this.#holds(parsed.group);
+  }
+
+  /** True for the events of a leaderless group that this replica does not hold. No other replica sends a copy. */
+  comesOnlyFromOrigin(stream: string): boolean {
+    const parsed = parseEventStream(stream);
+    return parsed?.isLeaderless === true && !this.#holds(parsed.group);
   }
 
   /** The messages of the events whose classes are enabled. */
@@ -150,7 +159,7 @@ export class KeyspaceEvents implements EventOutlet {
   }
 
   onGap(group: GroupId): void {
-    if (this.#holds(group)) this.settings?.onGap(this.#databaseOf(group));
+    if (this.#holds(group)) this.#pubsub.onGap((kind, name) => mayCarryEvents(kind, name, this.#databaseOf(group)));
   }
 }
 

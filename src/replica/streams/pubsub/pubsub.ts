@@ -1,12 +1,14 @@
 import type { ReplicaId } from '../../../base/brand.js';
 import { systemClock, type Clock } from '../../../base/clock.js';
-import { imitatesSentinel } from '../../../base/sentinel-events.js';
+import { INVALIDATION_CHANNEL } from '../../../base/event-channels.js';
+import { imitatesSentinel, isSentinelEvent } from '../../../base/sentinel-events.js';
 import { FRAME_BODY_BYTES_MAX } from '../../../wire/protocol.js';
 import { MessageBacklog, type Audience } from './backlog.js';
 import type { MessagePosition, PublishedBody } from './codec.js';
 import { SUBSCRIPTION_LIMITS } from './costs.js';
 import { DeliveredPositions } from './delivered.js';
 import { KeyspaceEvents } from './keyspace-events.js';
+import { RecentMessages } from './recent.js';
 import { Subscriptions, type Recipients, type SubscriptionKind } from './subscriptions.js';
 
 /** Maximum size of a channel name plus payload: a frame's body minus the envelope. */
@@ -23,6 +25,8 @@ export interface Delivery extends PublishedBody {
 export interface Subscriber {
   /** Delivers a message. All subscribers of a name get the same object, and `payload` is valid only during the call. */
   onDelivery(delivery: Delivery): void;
+  /** Reports that the subscriber may have missed a message. */
+  onGap?(): void;
 }
 
 /** Messages and deliveries between two progress reports: a few milliseconds. */
@@ -39,13 +43,15 @@ export interface PubSubPeers {
   whenKnown(done: () => void): boolean;
   /** Like `whenKnown`, once the messages that were sent so far have arrived. */
   whenDelivered(done: () => void): boolean;
-  /** Sends a message to the given replicas, copying the payload. */
+  /** True if a peer is being sent its first plain message. Once that has arrived, the peer knows that a crash here may lose others. */
+  readonly isIntroducing: boolean;
+  /** Sends a message to the given replicas, copying the payload. Its id is the last one of `PubSub.recent`. */
   publish(message: PublishedBody, to: ReadonlySet<ReplicaId>, position?: MessagePosition): void;
 }
 
 /**
  * The pub/sub broker of one replica. Connected subscribers get each message at most once: in the order of its
- * publisher, and those of scripts and transactions in commit order (DESIGN.md).
+ * publisher, and those of scripts and transactions in commit order. A subscriber that may have missed one is told so (DESIGN.md).
  */
 export class PubSub {
   readonly subscriptions: Subscriptions<Subscriber>;
@@ -59,16 +65,19 @@ export class PubSub {
   readonly backlog: MessageBacklog;
   readonly events: KeyspaceEvents;
   readonly delivered = new DeliveredPositions();
+  readonly recent: RecentMessages;
   readonly #clock: Clock;
   #unreportedSteps = 0;
 
   constructor(limits = SUBSCRIPTION_LIMITS, clock = systemClock) {
     this.subscriptions = new Subscriptions(limits);
     this.#clock = clock;
+    this.recent = new RecentMessages(clock);
     this.events = new KeyspaceEvents(this, clock);
     this.backlog = new MessageBacklog({
       clock,
       events: this.events,
+      recent: this.recent,
       publish: (message, position, audience) => this.#publishCommitted(message, position, audience),
       whenDelivered: (done) => this.peers?.whenDelivered(done) === true,
     });
@@ -97,6 +106,7 @@ export class PubSub {
     const { count, here, replicas } = this.subscriptions.recipients(message.kind, message.channel);
     this.stats.published++;
     this.#deliver(message, here);
+    this.recent.onPlain(message);
     if (replicas.size > 0) this.peers?.publish(message, replicas);
     this.#onSteps(1 + count);
     return count;
@@ -107,8 +117,10 @@ export class PubSub {
     if (audience === 'all') this.stats.published++;
     const isForOne = typeof audience === 'object';
     if (!isForOne) this.#deliverOnce(message, position, here);
-    if (audience !== 'local' && (isForOne ? replicas.has(audience.peer) : replicas.size > 0))
+    if (audience !== 'local' && (isForOne ? replicas.has(audience.peer) : replicas.size > 0)) {
+      this.recent.nextId();
       this.peers?.publish(message, isForOne ? new Set([audience.peer]) : replicas, position);
+    }
     this.#onSteps(1 + count);
   }
 
@@ -130,6 +142,24 @@ export class PubSub {
   /** Delivers an event of this replica, to the local subscribers only. */
   deliver(message: PublishedBody): void {
     this.#deliver(message, this.subscriptions.recipients(message.kind, message.channel).here);
+  }
+
+  /** Reports a gap to the subscribers of the selected names that have subscribed at least `ageMs` ago. */
+  onGap(isChosen: (kind: SubscriptionKind, name: string) => boolean, ageMs = 0): void {
+    const crossesLinks = (name: string): boolean => !isSentinelEvent(name) && name !== INVALIDATION_CHANNEL;
+    this.#reportGap([...this.subscriptions.here((kind, name) => crossesLinks(name) && isChosen(kind, name))], ageMs);
+  }
+
+  /** Reports a gap to those who should have got a message that was published `ageMs` ago. */
+  onGapIn(kind: PublishedBody['kind'], channel: string, ageMs: number): void {
+    const { here } = this.subscriptions.recipients(kind, channel);
+    this.#reportGap(here.map(({ subscribers }) => subscribers), ageMs);
+  }
+
+  #reportGap(subscriptions: readonly ReadonlyMap<Subscriber, number>[], ageMs: number): void {
+    const lostMs = this.#clock.monotonicMs() - ageMs;
+    for (const subscribers of subscriptions)
+      for (const [subscriber, sinceMs] of subscribers) if (sinceMs <= lostMs) subscriber.onGap?.();
   }
 
   /** A client that has subscribed after the commit may have had the message at another replica. */

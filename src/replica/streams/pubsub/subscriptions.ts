@@ -115,6 +115,12 @@ export class Subscriptions<Subscriber> {
     );
   }
 
+  /** The subscribers at this replica of the names that `isChosen` selects. */
+  *here(isChosen: (kind: SubscriptionKind, name: string) => boolean): Generator<ReadonlyMap<Subscriber, number>> {
+    for (const kind of KINDS)
+      for (const [name, { here }] of this.#entries[kind]) if (here.size > 0 && isChosen(kind, name)) yield here;
+  }
+
   /** All names that clients of this replica subscribe to. */
   own(): readonly SubscribedName[] {
     return KINDS.flatMap((kind) =>

@@ -12,7 +12,9 @@ import {
   type MessagePosition,
   type PublishedBody,
 } from './codec.js';
+import { Gaps } from './gaps.js';
 import type { PubSub, PubSubPeers } from './pubsub.js';
+import type { Losses } from './recent.js';
 import type { SubscribedName } from './subscriptions.js';
 
 const GROUP = groupId('~pubsub', 0);
@@ -36,6 +38,12 @@ const RETRY_MS = 100;
 const ACK_WAIT_MS = 1000;
 /** Interval at which a peer whose names did not all fit is asked for them again. */
 const RELEARN_MS = 30_000;
+/** The interval at which a replica that publishes tells its peers that they have missed nothing. */
+const REPORT_MS = 1000;
+/** The protocol version from which a peer takes reports. */
+const REPORTS_VERSION = 16;
+
+const NO_LOSSES: Losses = { channels: [], unlisted: null, skippedEvents: null };
 
 /** The state of the link to one peer. */
 interface Lane {
@@ -52,6 +60,12 @@ interface Lane {
   isLate: boolean;
   /** The peer's sequence number that is yet to be acknowledged; 0 if none. */
   owed: number;
+  /** True from a dropped message until the report of it has left. No later message may precede that report. */
+  hasDropped: boolean;
+  /** True until the peer's subscriptions have arrived. Meanwhile the peer is sent every message. */
+  isNew: boolean;
+  /** The `afterMessages` of the first plain message; 0 before it. */
+  afterFirstPlain: number;
   /** Whether names of the peer were dropped since it was last asked for all of them. */
   hasOverflowed: boolean;
   stopRelearning: (() => void) | null;
@@ -82,8 +96,12 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
   /** The clients that await acknowledgements, in sequence order. */
   readonly #waiters = new Set<Waiter>();
   #sequence = 0;
-  #count = 0;
   #flushing = false;
+  /** The peers whose link was lost, and has not come up again. */
+  readonly #lost = new Set<ReplicaId>();
+  readonly #gaps: Gaps;
+  #stopRetrying: (() => void) | null = null;
+  #stopReporting: (() => void) | null = null;
 
   constructor(
     inner: Transport,
@@ -93,7 +111,11 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
     this.#self = options.self;
     this.pubsub = options.pubsub;
     this.#scheduler = options.scheduler ?? systemScheduler;
+    this.#gaps = new Gaps({ pubsub: this.pubsub, scheduler: this.#scheduler, peers: () => inner.status() });
     options.pubsub.peers = this;
+    options.pubsub.recent.onAdvanced = () => {
+      if (this.#lanes.size > 0) this.#stopReporting ??= this.#scheduler.after(REPORT_MS, () => this.#reportNoLosses());
+    };
   }
 
   /** The pub/sub counters for the metrics, by event. */
@@ -108,6 +130,14 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
         if (envelopes.some(({ message }) => isPubSubMessage(message))) this.#onMixed(from, envelopes, handlers);
         else handlers.onMessages(from, envelopes);
       },
+      onHandshake: (peer, folder, credentials, startNumber) => {
+        this.#gaps.onHandshake(peer, startNumber);
+        handlers.onHandshake?.(peer, folder, credentials, startNumber);
+      },
+      onDialFailed: (peer, isAbsent) => {
+        if (isAbsent) this.#gaps.onAbsent(peer);
+        handlers.onDialFailed?.(peer, isAbsent);
+      },
       onPeerUp: (peer) => {
         this.#onPeerUp(peer);
         handlers.onPeerUp(peer);
@@ -116,6 +146,9 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
         this.#lanes.get(peer)?.stopRelearning?.();
         this.#lanes.delete(peer);
         this.#uninformed.delete(peer);
+        this.#lost.add(peer);
+        this.pubsub.recent.hasLostPeer = true;
+        this.#gaps.onPeerDown(peer, reason);
         this.pubsub.events.onPeerDown();
         this.pubsub.subscriptions.forget(peer);
         this.pubsub.subscriptions.incomplete.delete(peer);
@@ -126,7 +159,7 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
   }
 
   #onPeerUp(peer: ReplicaId): void {
-    this.#lanes.set(peer, {
+    const lane: Lane = {
       envelopes: [],
       bytes: 0,
       afterMessages: 0,
@@ -134,14 +167,53 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
       acknowledged: 0,
       isLate: false,
       owed: 0,
+      hasDropped: true,
+      isNew: true,
+      afterFirstPlain: 0,
       hasOverflowed: false,
       stopRelearning: null,
-    });
+    };
+    this.#lanes.set(peer, lane);
+    this.#lost.delete(peer);
+    this.pubsub.recent.hasLostPeer = this.#lost.size > 0;
+    this.#gaps.onPeerUp(peer);
+    this.pubsub.subscriptions.incomplete.add(peer);
     // Ask for all of the peer's subscriptions, since those from before this link are forgotten.
     this.#uninformed.set(peer, { ask: true });
     this.#scheduleFlush();
-    // The peer's own link may have come up first, and have brought its subscriptions.
-    this.pubsub.backlog.resend(peer);
+    this.#recover(peer, lane);
+  }
+
+  /** Tells a peer which messages are lost for good, and sends it the others again. */
+  #recover(peer: ReplicaId, lane: Lane): void {
+    const { backlog, recent } = this.pubsub;
+    backlog.expire();
+    if (this.inner.queuedBytes(peer) > QUEUE_BYTES_MAX / 2 || !this.#report(peer, recent.losses))
+      return this.#retryLater();
+    lane.hasDropped = false;
+    backlog.resend(peer);
+  }
+
+  /** Returns false if the link refuses the report. The lane must have no waiting envelopes. */
+  #report(to: ReplicaId, losses: Losses, isLast = false): boolean {
+    if (this.inner.versionOf(to) < REPORTS_VERSION) return true;
+    const { lastId } = this.pubsub.recent;
+    const message = { type: 'publishReport', from: this.#self, to, lastId, isLast, ...losses } as const;
+    return this.inner.send(to, [{ group: GROUP, message }]);
+  }
+
+  /** Keeps a later report from counting the messages that a peer was never meant to get. */
+  #reportNoLosses(): void {
+    this.#stopReporting = null;
+    this.#flush();
+    for (const [peer, { hasDropped }] of this.#lanes) if (!hasDropped) this.#report(peer, NO_LOSSES);
+  }
+
+  #retryLater(): void {
+    this.#stopRetrying ??= this.#scheduler.after(RETRY_MS, () => {
+      this.#stopRetrying = null;
+      this.#scheduleFlush();
+    });
   }
 
   #onMixed(from: ReplicaId, envelopes: readonly Envelope[], handlers: TransportHandlers): void {
@@ -163,21 +235,29 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
       if (message.type === 'published') {
         this.stats.received++;
         const body = decodePublished(message.body);
-        this.pubsub.receive(body, body.position);
-      } else this.#onSubscribed(from, message);
+        const { channel, position } = body;
+        const isSole = position === undefined || this.pubsub.events.comesOnlyFromOrigin(position.group);
+        this.#gaps.onMessage(from, message.id, isSole ? channel : null);
+        this.pubsub.receive(body, position);
+      } else if (message.type === 'publishReport') this.#gaps.onReport(message);
+      else this.#onSubscribed(from, message);
     } catch (error) {
       if (!(error instanceof WireError)) throw error; // Undecodable messages are dropped.
     }
   }
 
   #onSubscribed(from: ReplicaId, { acknowledged, anew, ask, names, sequence }: Subscribed): void {
+    const lane = this.#lanes.get(from);
     if (anew) this.pubsub.subscriptions.forget(from);
+    if (anew && lane?.isNew === true) {
+      lane.isNew = false;
+      this.pubsub.subscriptions.incomplete.delete(from);
+    }
     if (ask && this.#lanes.has(from)) {
       this.#uninformed.set(from, { ask: this.#uninformed.get(from)?.ask === true });
       this.#scheduleFlush();
     }
     const isComplete = this.pubsub.subscriptions.learn(from, decodeNames(names));
-    const lane = this.#lanes.get(from);
     if (lane === undefined) return;
     if (!isComplete) {
       lane.hasOverflowed = true;
@@ -252,7 +332,14 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
   }
 
   override close(): Promise<void> {
-    for (const lane of this.#lanes.values()) lane.stopRelearning?.();
+    this.#flush();
+    for (const [peer, lane] of this.#lanes) {
+      lane.stopRelearning?.();
+      this.#report(peer, lane.hasDropped ? this.pubsub.recent.losses : NO_LOSSES, true);
+    }
+    this.#stopReporting?.();
+    this.#stopRetrying?.();
+    this.#gaps.close();
     this.#lanes.clear();
     this.#release();
     return super.close();
@@ -262,19 +349,25 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
     this.#scheduleFlush();
   }
 
+  get isIntroducing(): boolean {
+    for (const lane of this.#lanes.values()) if (lane.acknowledged < lane.afterFirstPlain && !lane.isLate) return true;
+    return false;
+  }
+
   publish(message: PublishedBody, to: ReadonlySet<ReplicaId>, position?: MessagePosition): void {
     const body = encodePublished(message, position);
-    const id = ++this.#count;
+    const id = this.pubsub.recent.lastId;
     let isFull = false;
     for (const peer of to) {
       const lane = this.#lanes.get(peer);
-      if (lane === undefined || lane.bytes + this.inner.queuedBytes(peer) > QUEUE_BYTES_MAX) {
+      if (lane === undefined || (lane.hasDropped ||= lane.bytes + this.inner.queuedBytes(peer) > QUEUE_BYTES_MAX)) {
         this.stats.dropped++;
         continue;
       }
       lane.envelopes.push({ group: GROUP, message: { type: 'published', from: this.#self, to: peer, id, body } });
       lane.bytes += ENVELOPE_BYTES + body.length;
       lane.afterMessages = this.#sequence + 1;
+      if (position === undefined) lane.afterFirstPlain ||= lane.afterMessages;
       isFull ||= lane.bytes >= SLICE_BYTES;
     }
     if (isFull) this.#flush();
@@ -288,6 +381,7 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
     this.#scheduler.nextTurn(() => {
       this.#flushing = false;
       this.#flush();
+      for (const [peer, lane] of this.#lanes) if (lane.hasDropped) this.#recover(peer, lane);
     });
   }
 
@@ -300,7 +394,11 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
       lane.envelopes = [];
       lane.bytes = 0;
       if (informed && this.inner.send(peer, envelopes)) this.stats.sent += envelopes.length;
-      else this.stats.dropped += envelopes.length;
+      else {
+        this.stats.dropped += envelopes.length;
+        lane.hasDropped = true;
+        this.#retryLater();
+      }
       // The request for an acknowledgement follows the messages, so that the answer covers them.
       if (informed) this.#inform(peer, lane, [], true);
     }
@@ -330,7 +428,7 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
       return true;
     }
     this.#uninformed.set(peer, { ask: all?.ask === true });
-    this.#scheduler.after(RETRY_MS, () => this.#scheduleFlush());
+    this.#retryLater();
     return false;
   }
 

@@ -198,7 +198,8 @@ t.test(
     const { open, pubsub } = await start(t);
     const waiting: (() => void)[] = [];
     pubsub.peers = {
-      onSubscriptions: () => undefined,
+      isIntroducing: false,
+    onSubscriptions: () => undefined,
       whenDelivered: () => false,
       publish: () => undefined,
       whenKnown: (done) => waiting.push(done) > 0,

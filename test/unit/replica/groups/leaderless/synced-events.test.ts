@@ -25,7 +25,7 @@ class Stage {
   constructor() {
     const { receiver } = this;
     const outlet = this.#pubsub.events;
-    outlet.settings = { flags: 'K$gs', databaseOf: () => 0, holds: () => this.holds, onGap: () => undefined };
+    outlet.settings = { flags: 'K$gs', databaseOf: () => 0, holds: () => this.holds };
     this.#pubsub.subscribe('pattern', '__keyspace@0__:*', {
       onDelivery: ({ channel, payload }) => this.heard.push(`${Buffer.from(payload).toString()} ${channel.slice(15)}`),
     });

@@ -1,0 +1,130 @@
+import type { ReplicaId } from '../../../base/brand.js';
+import { isEventChannel, mayCarryEvents } from '../../../base/event-channels.js';
+import type { Scheduler } from '../../../base/scheduler.js';
+import type { PublishReport } from '../../../engines/messages.js';
+import { BACKLOG_MS } from './backlog.js';
+import { textOf } from './codec.js';
+import type { PubSub } from './pubsub.js';
+import type { SubscriptionKind } from './subscriptions.js';
+
+/** The time after the loss of a link in which the peer's last report arrives, or a dial shows that its process has ended. */
+const VERDICT_MS = 1000;
+
+const ANY = (): boolean => true;
+
+/** One process of a peer, as a source of messages. */
+interface Source {
+  readonly startNumber: number | undefined;
+  /** The id up to which each message of the peer has arrived, or has been judged. */
+  heardId: number;
+  /** Whether the peer has sent messages, or keyspace events, of which no other replica has a copy. */
+  hasSentMessages: boolean;
+  hasSentEvents: boolean;
+  /**
+   * - `lost`: the link has just closed.
+   * - `cut`: the process may have run on without the link, and have published anything.
+   * - `ended`: the process has ended together with its link.
+   * - `left`: the process has sent its last report.
+   */
+  state: 'linked' | 'lost' | 'cut' | 'ended' | 'left';
+  stopTimer: (() => void) | null;
+}
+
+export interface GapsOptions {
+  readonly pubsub: Pick<PubSub, 'onGap' | 'onGapIn'>;
+  readonly scheduler: Pick<Scheduler, 'after'>;
+  /** The peers that belong to the cluster. */
+  peers(): readonly { readonly peer: ReplicaId; readonly connected: boolean }[];
+}
+
+/** Decides which subscribers of this replica may have missed a message of a peer (DESIGN.md, "Gaps"). */
+export class Gaps {
+  readonly #options: GapsOptions;
+  readonly #sources = new Map<ReplicaId, Source>();
+
+  constructor(options: GapsOptions) {
+    this.#options = options;
+  }
+
+  onHandshake(peer: ReplicaId, startNumber: number | undefined): void {
+    const source = this.#sources.get(peer);
+    if (source !== undefined && source.startNumber === startNumber) return;
+    if (source !== undefined) {
+      source.stopTimer?.();
+      if (source.state === 'cut') this.#options.pubsub.onGap(ANY);
+      else if (source.state !== 'left') this.#onEnded(source);
+    }
+    const unused = { heardId: 0, hasSentMessages: false, hasSentEvents: false, stopTimer: null };
+    this.#sources.set(peer, { startNumber, state: 'linked', ...unused });
+  }
+
+  /** `soleChannel` is the channel of a message of which no other replica has a copy; otherwise null. */
+  onMessage(peer: ReplicaId, id: number, soleChannel: string | null): void {
+    const source = this.#sources.get(peer);
+    if (source === undefined) return;
+    source.heardId = id;
+    if (soleChannel !== null) source[isEventChannel(soleChannel) ? 'hasSentEvents' : 'hasSentMessages'] = true;
+  }
+
+  onReport({ channels, from, isLast, lastId, skippedEvents, unlisted }: PublishReport): void {
+    const source = this.#sources.get(from);
+    if (source === undefined) return;
+    const { pubsub } = this.#options;
+    const { heardId } = source;
+    source.heardId = lastId;
+    if (isLast) source.state = 'left';
+    if (unlisted !== null && unlisted.id > heardId) pubsub.onGap(ANY, unlisted.ageMs);
+    if (skippedEvents !== null && skippedEvents.id > heardId) pubsub.onGap(mayCarryEvents, skippedEvents.ageMs);
+    for (const { last, name, shard } of channels)
+      if (last !== null && last.id > heardId) pubsub.onGapIn(shard ? 'shard' : 'channel', textOf(name), last.ageMs);
+  }
+
+  /** The peer's report follows, once its own link is up. */
+  onPeerUp(peer: ReplicaId): void {
+    const source = this.#sources.get(peer);
+    if (source === undefined || source.state === 'left') return;
+    source.stopTimer?.();
+    source.state = 'linked';
+  }
+
+  onPeerDown(peer: ReplicaId, reason: string): void {
+    const source = this.#sources.get(peer);
+    if (source === undefined) return;
+    const { scheduler } = this.#options;
+    if (source.state !== 'left') source.state = reason === 'silent' ? 'cut' : 'lost';
+    source.stopTimer?.();
+    source.stopTimer = scheduler.after(VERDICT_MS, () => {
+      if (source.state === 'lost') source.state = 'cut';
+      if (source.state === 'ended') this.#onEnded(source);
+      source.stopTimer = scheduler.after(BACKLOG_MS - VERDICT_MS, () => this.#onLongAbsence(peer, source));
+    });
+  }
+
+  /** Reports that no process listens at the peer's address. */
+  onAbsent(peer: ReplicaId): void {
+    const source = this.#sources.get(peer);
+    if (source?.state === 'lost') source.state = 'ended';
+  }
+
+  /** The process may have answered a PUBLISH without sending the message, but not its first one (PubSubPeers.isIntroducing). */
+  #onEnded(source: Source): void {
+    const { hasSentEvents, hasSentMessages } = source;
+    source.hasSentEvents = source.hasSentMessages = false;
+    const mayHaveMissed = (kind: SubscriptionKind, name: string): boolean =>
+      (hasSentEvents && mayCarryEvents(kind, name)) || (hasSentMessages && !isEventChannel(name));
+    if (hasSentEvents || hasSentMessages) this.#options.pubsub.onGap(mayHaveMissed);
+  }
+
+  /** A peer that is cut off may never return to report. Without a majority, the backlogs lapse before a new leader sends them. */
+  #onLongAbsence(peer: ReplicaId, source: Source): void {
+    const peers = this.#options.peers();
+    if (!peers.some((each) => each.peer === peer)) return;
+    const hasMajority = 2 * (1 + peers.filter(({ connected }) => connected).length) > 1 + peers.length;
+    if (source.state === 'cut' || (source.state === 'ended' && !hasMajority)) this.#options.pubsub.onGap(ANY);
+  }
+
+  close(): void {
+    for (const { stopTimer } of this.#sources.values()) stopTimer?.();
+    this.#sources.clear();
+  }
+}
