@@ -28,7 +28,8 @@ interface Opened {
   readonly items: () => AsyncIterable<BackupItem>;
 }
 
-async function open(t: Test): Promise<Opened> {
+/** `user` has no password, and must exist when the items are read. */
+async function open(t: Test, user?: string): Promise<Opened> {
   const server = await startReferenceRedis();
   if (server === null) throw new Error('redis-server is not installed');
   t.teardown(() => server.stop());
@@ -44,7 +45,8 @@ async function open(t: Test): Promise<Opened> {
   const targets = await Targets.of(cluster as KvorumClient, () => cluster as KvorumClient, undefined, findings);
   const options = { targets, findings, progress: new ProgressLine(), silenceMs: 60_000, nowMs: Date.now };
   async function* items(): AsyncGenerator<BackupItem> {
-    const source = await redisSource(redisAddress(`redis://127.0.0.1:${server?.port}`), options);
+    const address = redisAddress(`redis://${user === undefined ? '' : `${user}:any@`}127.0.0.1:${server?.port}`);
+    const source = await redisSource(address, { ...options, mustStandStill: user !== undefined });
     for await (const page of source.pages()) yield* page.items;
   }
   return { redis, findings, items };
@@ -61,6 +63,25 @@ t.test('the collections of a running Redis arrive with every element', async (t)
   t.strictSame(differences(withoutTimes(await contentOf(client)), withoutTimes(await contentOf(redis))), []);
   t.strictSame(findings.document, { others: {}, over_limits: {}, changed: {}, left_out: [], warnings: [] });
 });
+
+const RIGHTS = '~* +@read +@connection +psync +replconf +info +pubsub +cluster';
+
+for (const [what, meanwhile, rights, leftOut] of [
+  ['reads and a save', ['GET a', 'PUBLISH c m', 'SAVE'], RIGHTS, null],
+  ['the pop of an idle worker', ['BLPOP jobs 0.001'], RIGHTS, null],
+  ['a write to a string', ['INCR a'], RIGHTS, /^the writes that .* took during the import/],
+  ['a write that a save hides', ["EVAL redis.call('INCR','a') 0", 'SAVE'], RIGHTS, /^the writes that /],
+  ['no INFO', [], `${RIGHTS} -info`, /^any writes that .* its INFO does not count them/],
+] as const) {
+  t.test(`whether the source has stood still, with ${what}`, async (t) => {
+    const { findings, items, redis } = await open(t, 'mover');
+    await redis.ask(...`ACL SETUSER mover on nopass ${rights}`.split(' '));
+    await redis.ask('SET', 'a', '1');
+    for await (const _item of items()) for (const command of meanwhile) await redis.ask(...command.split(' '));
+    const lines = (findings.document as { left_out: string[] }).left_out;
+    t.strictSame(lines.map((line) => leftOut?.test(line) ?? line), leftOut === null ? [] : [true]);
+  });
+}
 
 t.test(
   'a collection that changes, vanishes or outgrows the limits between its pages is not taken for whole',

@@ -56,7 +56,7 @@ export const CLUSTER_ERRORS = {
     resp: 'CLUSTERDOWN',
     exit: 5,
     retry: 'after',
-    help: 'No majority confirmed the leader in time; the read had no effect.',
+    help: 'The replica is overloaded or stalled, or cannot reach a majority. The request can safely be repeated.',
   },
   lost_leadership: {
     title: 'The write was replaced by another leader before it was committed',

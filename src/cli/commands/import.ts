@@ -158,7 +158,8 @@ async function withRun(flags: ImportFlags, command: Command, use: (run: Run) => 
 
 async function fromServer(address: RedisAddress, flags: ImportFlags, run: Run): Promise<void> {
   const silenceMs = flags.timeout ?? SILENCE_MS;
-  const source = await redisSource(address, { ...run, silenceMs });
+  const mustStandStill = flags.dryRun !== true && flags.verify !== true;
+  const source = await redisSource(address, { ...run, silenceMs, mustStandStill });
   if (flags.dryRun !== true) return await fromSource(source, flags, run);
   // Imported lazily: the module loads the whole Redis service, which nothing else here needs.
   const { serverAdviser } = await import('../../transfer/import/redis/server-adviser.js');

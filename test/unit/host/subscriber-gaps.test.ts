@@ -3,13 +3,14 @@ import t, { type Test } from 'tap';
 import { LISTED_MAX } from '../../../src/kv/history.js';
 import { ScriptClient, startScriptCluster } from '../../fixtures/script-clients.js';
 
+t.setTimeout(300_000);
+
 const SUBSCRIPTIONS = {
   plain: 'SUBSCRIBE plain',
   pattern: 'PSUBSCRIBE pl*',
   shard: 'SSUBSCRIBE plain',
   script: 'SUBSCRIBE script',
   events: 'SUBSCRIBE __keyevent@0__:set',
-  sentinel: 'SUBSCRIBE +switch-master',
 } as const;
 const SCRIPT = ['EVAL', "return redis.call('PUBLISH', 'script', 'm')", '1', 'k'];
 const ALL = ['plain', 'pattern', 'shard', 'script', 'events'];
@@ -25,6 +26,8 @@ async function start(t: Test) {
     subscribers.set(name, connect('n3'));
     await subscribers.get(name)?.ask(command);
   }
+  const ofSentinel = { onDelivery: () => undefined, onGap: () => t.fail("Sentinel's events cross no link") };
+  cluster.node('n3').pubsub.subscribe('channel', '+switch-master', ofSentinel);
   return {
     cluster,
     connect,

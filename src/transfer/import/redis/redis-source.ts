@@ -20,6 +20,7 @@ import {
 import { PRODUCER_IDS } from '../redis-files/rdb-file.js';
 import { RedisConnection, SCAN_KEYS, type Info, type RedisAddress, type SlotRange } from '../../shared/redis.js';
 import { pieceBytesOf } from './source-memory.js';
+import { stillnessOf, writeCountersOf, type WriteCounters } from './write-counters.js';
 
 /** A key up to this size is read atomically however full the server is, which sends such a reply in one write. */
 const ATOMIC_BYTES = 64 * 1024;
@@ -40,6 +41,8 @@ const SIZE_UNKNOWN = /^(?:WRONGTYPE|NOPERM|ERR)/;
 
 export interface RedisSourceOptions extends ImportContext {
   readonly silenceMs: number;
+  /** True if the pages become a copy, which lacks whatever the server takes meanwhile. */
+  readonly mustStandStill?: boolean;
 }
 
 interface TypedKey {
@@ -63,7 +66,7 @@ type Items = AsyncGenerator<readonly BackupItem[], void, undefined>;
 export async function redisSource(address: RedisAddress, options: RedisSourceOptions): Promise<ImportSource> {
   const { findings, silenceMs, targets } = options;
   const redis = await RedisConnection.open(address, silenceMs);
-  const [sizes, libraries, databases] = await describe(redis, address, options).finally(() => redis.close());
+  const { databases, libraries, servers, sizes } = await describe(redis, address, options).finally(() => redis.close());
   const isSingle = address.database !== null || targets.isChosen;
   const single = address.database ?? 0;
   const all = isSingle
@@ -89,9 +92,19 @@ export async function redisSource(address: RedisAddress, options: RedisSourceOpt
         yield { target, items, done: keys / total };
       }
     }
+    for (const server of servers) await reportWrites(server, options);
   }
   const taken = isSingle ? { libraries: [] } : { libraries, databases };
   return { targets: all, ...taken, toleranceMs: TOLERANCE_MS, mayRepeatKeys: true, pages };
+}
+
+async function reportWrites({ address, before }: WatchedServer, { findings, silenceMs }: RedisSourceOptions): Promise<void> {
+  const stillness = await stillnessOf(before, await writeCountersOf(address, silenceMs));
+  const { host } = address.url;
+  if (stillness === 'written')
+    findings.omit(`the writes that ${host} took during the import, in any database: stop its clients and import again, or use --follow`);
+  if (stillness === 'unknown')
+    findings.omit(`any writes that ${host} took during the import, as its INFO does not count them: check the copy with --verify`);
 }
 
 /** The number of databases that a server has; that of a default Redis if the server does not tell. */
@@ -117,18 +130,32 @@ function sizesOf(infos: readonly Info[]): Map<number, number> {
   return sizes;
 }
 
-/** Returns the number of keys of each database that has any, the function libraries, and the number of databases. */
+interface WatchedServer {
+  readonly address: RedisAddress;
+  readonly before: WriteCounters;
+}
+
+interface Description {
+  /** The number of keys of each database that has any. */
+  readonly sizes: ReadonlyMap<number, number>;
+  readonly libraries: readonly Library[];
+  readonly databases: number;
+  /** The servers that must stand still, with their counters from before anything else was read. */
+  readonly servers: readonly WatchedServer[];
+}
+
 async function describe(
   redis: RedisConnection,
   address: RedisAddress,
-  { findings, silenceMs }: RedisSourceOptions,
-): Promise<readonly [ReadonlyMap<number, number>, readonly Library[], number]> {
+  { findings, mustStandStill, silenceMs }: RedisSourceOptions,
+): Promise<Description> {
   const info = await redis.info();
   // A node of a Redis Cluster counts only its own keys, and from Valkey 9 on it may lack a database that others have.
   const masters = info.get('cluster_enabled') === '1' ? mastersOf((await redis.slots()) ?? []) : [];
-  const sizes = sizesOf(
-    masters.length === 0 ? [info] : await Promise.all(masters.map((each) => infoOf(each, silenceMs))),
-  );
+  const addresses = masters.length === 0 ? [address] : masters;
+  const watch = async (each: RedisAddress): Promise<WatchedServer> => ({ address: each, before: await writeCountersOf(each, silenceMs) });
+  const servers = mustStandStill === true ? await Promise.all(addresses.map(watch)) : [];
+  const sizes = sizesOf(await Promise.all(addresses.map((each) => infoOf(each, silenceMs))));
   // Without INFO, the databases are tried up to the first one that does not exist.
   for (let database = 0; info.size === 0 && address.database === null && database < PROBED_MAX; database++) {
     const selected = database === 0 ? 'OK' : await redis.ifKnown((connection) => connection.select(database));
@@ -145,11 +172,12 @@ async function describe(
     findings.omit(`the function libraries, as ${redis.name} denies FUNCTION LIST`);
   else if (reply === 'denied') findings.warn(`${redis.name} denies FUNCTION LIST: function libraries are not read`);
   const libraries = (Array.isArray(reply) ? (reply as unknown[][]) : []).map(fieldsOf);
-  return [
+  return {
     sizes,
-    libraries.map((each) => ({ name: String(each.get('library_name')), code: each.get('library_code') as Buffer })),
-    await databasesOf(redis),
-  ];
+    servers,
+    libraries: libraries.map((each) => ({ name: String(each.get('library_name')), code: each.get('library_code') as Buffer })),
+    databases: await databasesOf(redis),
+  };
 }
 
 /**

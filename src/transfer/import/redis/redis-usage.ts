@@ -22,6 +22,14 @@ function isOffered(name: string): boolean {
   return command !== undefined && (!name.includes('|') || (subcommands?.some((each) => each.name === name) ?? true));
 }
 
+/** False if the command with this name in INFO commandstats changes no data. The commands of a script are counted apart. */
+export function mayWrite(given: string): boolean {
+  const name = given.toLowerCase();
+  if (name.startsWith('function|')) return /load|delete|flush|restore/.test(name);
+  if (REPLICATION.test(name) || OPERATION.test(name)) return false;
+  return COMMANDS.find(name.split('|')[0] ?? '')?.flags.includes('write') ?? true;
+}
+
 /** Reads INFO commandstats, which counts the calls since the server's start or the last CONFIG RESETSTAT. */
 async function reportLackingCommands(redis: RedisConnection, findings: Findings): Promise<void> {
   const text = await redis.ifAllowed((connection) => connection.info('commandstats'));

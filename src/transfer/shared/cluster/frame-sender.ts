@@ -1,5 +1,6 @@
 import type { RestoredItems } from '../../../client/admin.js';
 import type { KvorumClient } from '../../../client/client.js';
+import { ITEMS_BYTES } from '../../backup/format/frames.js';
 import { RETRY_TIMEOUT_MS, withRetries } from '../retries.js';
 
 /**
@@ -7,7 +8,12 @@ import { RETRY_TIMEOUT_MS, withRetries } from '../retries.js';
  * they wait for their disks, and shrinks otherwise, so that requests do not time out behind a slow link.
  */
 const WINDOW = { min: 4, max: 16, latencyMs: 500 } as const;
-/** The bytes of unwritten frames at which `send` waits. Below it, the source is read while the cluster writes. */
+/**
+ * The share of their full sizes that the backlog and a new frame have. It begins small, doubles with each request that ends within
+ * `fastMs`, and halves with each that takes `slowMs`: a slow cluster would apply a window of full frames only after their timeout.
+ */
+const SHARE = { min: 1 / 16, fastMs: 2000, slowMs: 8000 } as const;
+/** The most bytes of unwritten frames at which `send` waits. Below it, the source is read while the cluster writes. */
 export const BACKLOG_BYTES = 16 * 1024 * 1024;
 /** The least that a frame counts in the backlog, which bounds the length of the queue. */
 const FRAME_BYTES_MIN = 32 * 1024;
@@ -32,6 +38,7 @@ export class FrameSender {
   readonly #queue: Frame[] = [];
   readonly #inFlight = new Map<Frame, Promise<void>>();
   #window: number = WINDOW.min;
+  #share: number = SHARE.min;
   #backlogBytes = 0;
   #failure: unknown = null;
   #keys = 0;
@@ -46,6 +53,11 @@ export class FrameSender {
     this.#onProgress = onProgress;
   }
 
+  /** The size at which a frame should end. */
+  get frameBytes(): number {
+    return ITEMS_BYTES * this.#share;
+  }
+
   /**
    * Queues a frame, and resolves when there is room for another. `body` is retained. Rejects if an earlier frame failed.
    */
@@ -53,7 +65,7 @@ export class FrameSender {
     this.#queue.push({ keyspace, body, load });
     this.#backlogBytes += Math.max(body.length, FRAME_BYTES_MIN);
     this.#fillWindow();
-    while (this.#backlogBytes >= BACKLOG_BYTES && this.#failure === null) await Promise.race(this.#inFlight.values());
+    while (this.#backlogBytes >= BACKLOG_BYTES * this.#share && this.#failure === null) await Promise.race(this.#inFlight.values());
     this.#check();
   }
 
@@ -92,7 +104,10 @@ export class FrameSender {
     } catch (error) {
       this.#failure ??= error;
     }
-    const step = performance.now() - startMs <= WINDOW.latencyMs ? 1 : -1;
+    const tookMs = performance.now() - startMs;
+    if (tookMs <= SHARE.fastMs) this.#share = Math.min(1, 2 * this.#share);
+    else if (tookMs >= SHARE.slowMs) this.#share = Math.max(SHARE.min, this.#share / 2);
+    const step = tookMs <= WINDOW.latencyMs ? 1 : -1;
     this.#window = Math.max(WINDOW.min, Math.min(this.#window + step, WINDOW.max));
     this.#backlogBytes -= Math.max(body.length, FRAME_BYTES_MIN);
     this.#inFlight.delete(frame);

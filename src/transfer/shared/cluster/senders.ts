@@ -55,8 +55,8 @@ export class ItemSender {
       if (!isSmall || this.#load !== null) await this.add(keyspace, item);
       else {
         (chunk === undefined ? strings : collections).add(item);
-        if (strings.bytes >= ITEMS_BYTES) await this.#frames.send(keyspace, strings.take());
-        if (collections.bytes >= ITEMS_BYTES) this.#held.push([keyspace, collections.take()]);
+        if (strings.bytes >= this.#frames.frameBytes) await this.#frames.send(keyspace, strings.take());
+        if (collections.bytes >= this.#frames.frameBytes) this.#held.push([keyspace, collections.take()]);
         if (this.#held.length === HELD_FRAMES) await this.#release();
       }
     }
@@ -76,7 +76,7 @@ export class ItemSender {
     const writer = writerOf(this.#open, keyspace);
     writer.add(item);
     this.#waiting.add(name);
-    if (writer.bytes >= ITEMS_BYTES) await this.#flush();
+    if (writer.bytes >= this.#frames.frameBytes) await this.#flush();
   }
 
   /** Also true when the tracked keys exceed their bound, so that `#drain` forgets them. */

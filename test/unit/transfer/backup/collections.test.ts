@@ -163,6 +163,23 @@ t.test('large collections with different keys are loaded concurrently', async (t
   t.equal(pending.length, 2, 'the first frame of each');
 });
 
+t.test('frames shrink when the cluster slows down', async (t) => {
+  let [nowMs, requestMs] = [0, 0];
+  t.capture(performance, 'now', () => nowMs);
+  const restoreItems = (): Promise<{ keys: number; expired: number }> => {
+    nowMs += requestMs;
+    return Promise.resolve({ keys: 1, expired: 0 });
+  };
+  const sender = new FrameSender({ restoreItems }, () => undefined);
+  const kibs: number[] = [];
+  for (requestMs of [10, 10, 10, 5000, 10_000, 10_000]) {
+    await sender.send('k', new Uint8Array(1));
+    await sender.idle();
+    kibs.push(sender.frameBytes / 1024);
+  }
+  t.strictSame(kibs, [32, 64, 128, 128, 64, 32]);
+});
+
 t.test('the source runs ahead of the cluster by a bounded backlog, which a failure discards', async (t) => {
   const { client, pending } = stalledClient();
   const sender = new FrameSender(client, () => undefined);
@@ -172,10 +189,15 @@ t.test('the source runs ahead of the cluster by a bounded backlog, which a failu
     for (; ; accepted++) await sender.send('k', body);
   })();
   await new Promise(setImmediate);
-  t.strictSame([accepted, pending.length], [63, 4]);
+  t.strictSame([accepted, pending.length, sender.frameBytes], [3, 4, 16_384], 'until the cluster has shown its speed');
+  for (let answers = 0; answers < 4; answers++) {
+    pending.shift()?.();
+    await new Promise(setImmediate);
+  }
+  t.strictSame([accepted, pending.length, sender.frameBytes], [67, 8, 262_144]);
   pending.shift()?.();
   await new Promise(setImmediate);
-  t.equal(accepted, 64, 'a written frame makes room for one more');
+  t.equal(accepted, 68, 'a written frame makes room for one more');
   pending.shift()?.(new KvorumError('forbidden'));
   await t.rejects(sending, { code: exactly('forbidden') });
   for (const settle of pending.splice(0)) settle();
