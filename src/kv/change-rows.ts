@@ -61,10 +61,10 @@ export class ChangeRows<Note> {
     references[slot * REFERENCES + SOURCE] = source;
   }
 
-  /** Adds a row with an item. Of a collection it keeps no header, which would pin a slab, but only the length. */
-  pushItem(revision: number, bytes: number, key: KeyString, item: Item): void {
+  /** Adds a row with an item. Of a collection it keeps no header, which would pin a slab, but only the length. `pages` stands for those of the item. */
+  pushItem(revision: number, bytes: number, key: KeyString, item: Item, pages?: PagedString): void {
     const { type } = item;
-    this.push(revision, bytes, key, type === undefined ? (item.pages ?? item.source) : null);
+    this.push(revision, bytes, key, type === undefined ? (pages ?? item.source) : null);
     const { numbers } = this.#pageOf(this.length - 1);
     const at = this.#slotOf(this.length - 1) * NUMBERS;
     if (type === undefined) numbers[at + KIND] = item.isRaw === true ? RAW_STRING : STRING;
@@ -99,6 +99,10 @@ export class ChangeRows<Note> {
     return this.#reference(row, KEY) as KeyString | null;
   }
 
+  hasPagesAt(row: number): boolean {
+    return this.#reference(row, SOURCE) instanceof PagedString;
+  }
+
   /** The source of a row without an item. */
   sourceAt(row: number): Uint8Array | null {
     return this.#reference(row, SOURCE) as Uint8Array | null;
@@ -112,7 +116,7 @@ export class ChangeRows<Note> {
     this.#pageOf(row).references[this.#slotOf(row) * REFERENCES + NOTE] = note;
   }
 
-  /** The row's item, of a collection only its summary; null if the row has none. */
+  /** The row's item, of a collection only its summary; null if the row has none. The row does not keep what a reader joins. */
   itemAt(row: number): Item | null {
     const kind = this.#number(row, KIND);
     if (kind === NO_ITEM) return null;
@@ -127,7 +131,7 @@ export class ChangeRows<Note> {
     const expiresAtMs = this.#number(row, EXPIRES_AT_MS);
     const item: { -readonly [Field in keyof Item]: Item[Field] } =
       source instanceof PagedString
-        ? pagedItem(source, createRevision, modRevision, version, expiresAtMs)
+        ? pagedItem(source.copy(), createRevision, modRevision, version, expiresAtMs)
         : expiresAtMs === 0
           ? { source, start, end, createRevision, modRevision, version }
           : { source, start, end, createRevision, modRevision, version, expiresAtMs };

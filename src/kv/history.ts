@@ -6,6 +6,7 @@ import { BatchReader } from './batch-reader.js';
 import { ChangeRows } from './change-rows.js';
 import { summarySize } from './collections/header.js';
 import type { FlushedKeys, PinnedBase } from './flushed-keys.js';
+import { KeptStrings } from './kept-strings.js';
 import type { Item, KeyEvent, KeyNotice, KeyString, Operation } from './types.js';
 
 /** One command's change to one key. */
@@ -52,6 +53,11 @@ const FIRST_CAPACITY = 16;
 const CHANGE_BYTES = 128;
 /** Bytes of changes that may accumulate between two calls of `trim`: one request of the largest size. */
 const UNTRIMMED_BYTES_MAX = LIMITS.requestBytes;
+/**
+ * The unchanged bytes of edited large strings that a history may hold, as a multiple of its bound. The memtables mostly hold the
+ * same bytes.
+ */
+const SHARED_FACTOR = 4;
 /** The revisions that are searched between two progress reports. */
 const PROGRESS_REVISIONS = 1024;
 /** The most deletions that are listed for a flush of all keys; listing them takes a few milliseconds. */
@@ -80,6 +86,7 @@ export class ChangeHistory {
    * key stands for a run of plain puts, whose payload is its source, or else for a revision without changes.
    */
   readonly #rows = new ChangeRows<Cause | Expired>();
+  readonly #strings = new KeptStrings();
   /** The log entry payload that the newest run of plain puts points into; null if the newest run is of another kind. */
   #payload: Uint8Array | null = null;
   /** The payload counted last in `bytes`. Other commands may split an entry's plain puts into several runs. */
@@ -171,7 +178,12 @@ export class ChangeHistory {
   readonly addChange = (item: Item | null, key: KeyString): void => {
     let bytes = CHANGE_BYTES + key.length;
     if (item === null) this.#rows.push(this.last + 1, bytes, key, null);
-    else {
+    else if (item.pages !== undefined) {
+      const version = this.#strings.add(key, item.pages, this.last + 1);
+      bytes += version.bytes;
+      this.addedBytes += version.sharedBytes;
+      this.#rows.pushItem(this.last + 1, bytes, key, item, version.kept);
+    } else {
       bytes += item.type === undefined ? item.end - item.start : summarySize(item);
       this.#rows.pushItem(this.last + 1, bytes, key, item);
     }
@@ -339,12 +351,14 @@ export class ChangeHistory {
     this.#addedBytesAtTrim = this.addedBytes;
     this.first = Math.max(this.first, this.last + 1 - Math.floor(changesMax)) as Revision;
     const rows = this.#rows;
+    let sharedBytes = this.#strings.isEmpty ? 0 : this.#strings.sharedBytesFrom(this.first);
     while (rows.length > 0) {
       // A revision loses all of its rows: the first one moves `first` past the others.
       const end = Math.max(rows.revisionAt(0) + 1, rows.length > 1 ? rows.revisionAt(1) : this.last + 1);
-      if (end > this.first && this.#bytes <= bytesMax) return;
+      if (end > this.first && this.#bytes <= bytesMax && sharedBytes <= SHARED_FACTOR * bytesMax) return;
       this.first = Math.max(this.first, end) as Revision;
       this.#bytes -= rows.bytesAt(0);
+      if (rows.hasPagesAt(0)) sharedBytes = this.#strings.sharedBytesFrom(this.first);
       rows.shift();
     }
     this.#payload = this.#counted = null;

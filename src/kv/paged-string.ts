@@ -15,6 +15,7 @@ export const PAGE_BYTES = 1024;
 export const LARGE_VALUE_BYTES = 4096;
 /** Pages lie in groups, so that an edit copies two short arrays. */
 const GROUP_PAGES = 64;
+const REFERENCE_BYTES = 8;
 
 /** Bytes, or one byte, to be written at an offset. */
 export type Patch = readonly [at: number, bytes: Uint8Array | number];
@@ -206,6 +207,48 @@ export class PagedString {
     const next = this.#next(this.length, revision, revision, unreadBytes);
     next.#groups = this.#groups;
     return next;
+  }
+
+  /** The same version, which a join of either leaves as it is. */
+  copy(): PagedString {
+    const copy = new PagedString(this.length, this.#lineage, this.#base, this.#since);
+    copy.#groups = this.#groups;
+    return copy;
+  }
+
+  /**
+   * Returns this version as the edits since `previous` on top of `same`, which has the bytes of `previous` in another form, and
+   * the memory of those edits. Null unless this version has come from `previous` by edits alone.
+   */
+  rebased(previous: PagedString, same: PagedString): { readonly kept: PagedString; readonly bytes: number } | null {
+    if (this.#lineage !== previous.#lineage || this.#since !== previous.#since || this.#base !== previous.#base) return null;
+    const kept = new PagedString(this.length, this.#lineage, same.#base, this.#since);
+    const groups = (kept.#groups = same.#groups.slice());
+    let bytes = REFERENCE_BYTES * Math.max(groups.length, this.#groups.length);
+    this.#groups.forEach((group, at) => {
+      const before = previous.#groups[at];
+      if (group === undefined || group === before) return;
+      const merged = (groups[at] = groups[at]?.slice() ?? []);
+      bytes += REFERENCE_BYTES * GROUP_PAGES;
+      group.forEach((page, slot) => {
+        if (page === undefined || page === before?.[slot]) return;
+        merged[slot] = page;
+        bytes += PAGE_BYTES;
+      });
+    });
+    return { kept, bytes };
+  }
+
+  /** The memory of the edited pages. */
+  get editedBytes(): number {
+    return PAGE_BYTES * this.#groups.flat().length;
+  }
+
+  /** The memory that two versions of one string hold besides their edited pages. */
+  static formerBytesOf(one: PagedString, other: PagedString): number {
+    const { stored } = one;
+    const bytesOf = (base: Uint8Array | null): number => (base === null || stored?.isWhole(base) === true ? 0 : base.length);
+    return (stored?.readBytes ?? 0) + bytesOf(one.#base) + (other.#base === one.#base ? 0 : bytesOf(other.#base));
   }
 
   /**

@@ -125,6 +125,11 @@ export class StoredString {
     return whole;
   }
 
+  /** True for the bytes that `whole` has returned. */
+  isWhole(bytes: Uint8Array): boolean {
+    return bytes === this.#whole;
+  }
+
   /** Copies all bytes into the zeroed `target`, and keeps no further page. */
   readInto(target: Uint8Array): void {
     if (this.#whole !== null) return target.set(this.#whole);

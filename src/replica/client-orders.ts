@@ -78,7 +78,7 @@ export interface Push {
 
 /** An order about blocked clients (streams/blocking/peer-waiters.ts). */
 export type WaiterOrder =
-  | { readonly kind: 'await'; readonly hashes: readonly number[] }
+  | { readonly kind: 'await'; readonly hashes: readonly number[]; readonly ended?: readonly number[] }
   | { readonly kind: 'serve'; readonly pushes: readonly Push[] };
 
 /** Lets a replica follow the record of a rewind at once (control/metadata/rewinds.ts), and pause its Redis clients. */

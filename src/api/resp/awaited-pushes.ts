@@ -16,39 +16,44 @@ function isPush({ name }: RespCommand): boolean {
   return name === 'lpush' || name === 'rpush' || name === 'zadd' || name === 'xadd';
 }
 
-function isScriptOrTransaction({ group, name }: RespCommand): boolean {
-  return group === 'scripting' || name === 'exec';
-}
-
 /** True for a write that may add elements to one of its keys. */
 export function mayPush(command: RespCommand): boolean {
   const call = ALL_CALLS.get(command.name);
-  return isScriptOrTransaction(command) || call?.creates === true || call?.removes === 'moves';
+  return command.group === 'scripting' || command.name === 'exec' || call?.creates === true || call?.removes === 'moves';
 }
 
-/** A connection's pushes to keys for which clients of other replicas wait (replica/streams/blocking/DESIGN.md). */
+/** A connection's unanswered pushes to keys for which clients wait (replica/streams/blocking/DESIGN.md). */
 export class AwaitedPushes {
-  readonly #pushes = new Map<string, Push>();
+  #pushes: (Push & { readonly slot: number })[] = [];
   #bytes = 0;
-  #areAllOfScripts = true;
 
-  get all(): readonly Push[] {
-    return [...this.#pushes.values()];
+  get isEmpty(): boolean {
+    return this.#pushes.length === 0;
   }
 
-  add(keyspace: string, key: KeyString, command: RespCommand, request: Request): void {
-    const id = `${keyspace} ${key}`;
-    const earlier = this.#pushes.get(id)?.supply ?? 0;
-    if (earlier === 0) this.#bytes += PUSH_BYTES + id.length;
-    const added = isPush(command) ? request.count - 2 : UNKNOWN_SUPPLY;
-    this.#pushes.set(id, { keyspace, key, supply: Math.min(earlier + added, UNKNOWN_SUPPLY) });
-    this.#areAllOfScripts &&= isScriptOrTransaction(command);
+  add(keyspace: string, key: KeyString, command: RespCommand, request: Request, slot: number): void {
+    this.#pushes.push({ keyspace, key, supply: isPush(command) ? request.count - 2 : UNKNOWN_SUPPLY, slot });
+    this.#bytes += PUSH_BYTES + key.length;
+  }
+
+  /** Removes the pushes that have their outcome, and sums them up by key. */
+  takeSettled(isPending: (slot: number) => boolean): readonly Push[] {
+    const settled = new Map<string, Push>();
+    this.#pushes = this.#pushes.filter(({ key, keyspace, slot, supply }) => {
+      if (isPending(slot)) return true;
+      const id = `${keyspace} ${key}`;
+      settled.set(id, { keyspace, key, supply: Math.min((settled.get(id)?.supply ?? 0) + supply, UNKNOWN_SUPPLY) });
+      this.#bytes -= PUSH_BYTES + key.length;
+      return false;
+    });
+    return [...settled.values()];
   }
 
   /** True if the write has to wait until those clients are served. One without keys, such as EXEC, may change any key. */
   hold(keyspace: string, command: RespCommand, request: Request): boolean {
-    // Each script of a job queue names the key that idle workers wait for, and a wait would cost each job two commits.
-    if (isPush(command) || (this.#areAllOfScripts && isScriptOrTransaction(command))) return this.#bytes > BYTES_MAX;
-    return accessRequestOf(command, request).keys?.some((key) => this.#pushes.has(`${keyspace} ${key}`)) ?? true;
+    if (isPush(command)) return this.#bytes > BYTES_MAX;
+    const { keys } = accessRequestOf(command, request);
+    const pushed = new Set(this.#pushes.flatMap((push) => (push.keyspace === keyspace ? push.key : [])));
+    return keys?.some((key) => pushed.has(key)) ?? true;
   }
 }

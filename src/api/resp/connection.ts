@@ -653,6 +653,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
 
   /** True while replies have to wait. Commands go on during an announcement: some clients do not await its confirmation. */
   #withholdsReplies(): boolean {
+    this.#data.servePushes();
     if (this.#holds > 0 || this.#unannounced !== null) return true;
     if (!this.#isAnnouncementDue) return false;
     this.#isAnnouncementDue = false;

@@ -32,6 +32,7 @@ import { readKept } from './request-scanner.js';
 import { readAs, writeRefusal } from './semisync.js';
 import { ownPartitions } from './shards.js';
 import { timeToLiveOf } from './time-to-live.js';
+import { PHASE } from './slots.js';
 import { useHashOf, useHashOfBytes } from '../../kv/eviction/use-sketch.js';
 import { touches } from './metadata.js';
 import { Throttle, type ThrottleWait } from './throttle.js';
@@ -112,7 +113,7 @@ export class DataCommands implements Started {
   #mayHaveWoken = false;
   /** The last such write, until a later write has found the woken clients served. */
   #waking: WakingWrite | null = null;
-  /** Null while no client of another replica may still have to get what the connection has pushed. */
+  /** Null while no unanswered write has pushed to a key for which clients wait. */
   #pushes: AwaitedPushes | null = null;
   /** True until the blocked clients that the connection's writes have woken are served. */
   #awaitsWoken = false;
@@ -205,18 +206,22 @@ export class DataCommands implements Started {
     return false;
   }
 
-  /** True if a write has to wait until the clients of other replicas have got what the connection has pushed. */
+  /** True if a write has to wait until blocked clients have got what the connection has pushed. */
   awaitsPeers(command: RespCommand): boolean {
+    const { keyspace, request } = this.#connection;
+    if (this.#pushes === null || (command.kind !== 'write' && !command.flags.includes('write'))) return false;
+    return this.#pushes.hold(keyspace.name, command, request);
+  }
+
+  /** Holds the replies of pushes until the blocked clients are served, since any client may then remove the elements. */
+  servePushes(): void {
     const pushes = this.#pushes;
-    if (pushes === null) return false;
-    const { keyspace, replies, request, server } = this.#connection;
-    const writes = command.kind === 'write' || command.flags.includes('write');
-    if (!writes || !pushes.hold(keyspace.name, command, request)) return false;
-    if (replies.pendingWrites > 0) return true;
-    this.#pushes = null;
-    this.#awaitsWoken = true;
-    void server.peerWaiters.serve(pushes.all).finally(() => this.#onServed());
-    return true;
+    if (pushes === null) return;
+    const connection = this.#connection;
+    const { slots } = connection.replies;
+    const settled = pushes.takeSettled((slot) => slots.isOpen(slot) && slots.phase(slot) === PHASE.pending);
+    if (pushes.isEmpty) this.#pushes = null;
+    if (settled.length > 0) connection.holdReplies(connection.server.peerWaiters.serve(settled));
   }
 
   #onServed(): void {
@@ -224,13 +229,14 @@ export class DataCommands implements Started {
     this.#connection.scheduleFlush();
   }
 
-  /** Notes the pushes to keys for which a client of another replica waits. */
+  /** Notes the pushes of the write that gets the next slot, if a blocked client's pop could reach the log after its reply. */
   #notePush(command: WriteCommand, keys: readonly string[]): void {
-    const { keyspace, request, server } = this.#connection;
-    if (!server.peerWaiters.exist || !mayPush(command)) return;
+    const { keyspace, replies, request, server } = this.#connection;
+    const { blockedCalls, peerWaiters } = server;
+    if ((!peerWaiters.exist && blockedCalls.size === 0) || !mayPush(command)) return;
     for (const key of keys) {
-      if (server.peerWaiters.of(keyspace.name, key).length > 0)
-        (this.#pushes ??= new AwaitedPushes()).add(keyspace.name, key, command, request);
+      if (peerWaiters.of(keyspace.name, key).length > 0 || blockedCalls.popsElsewhere(keyspace, key))
+        (this.#pushes ??= new AwaitedPushes()).add(keyspace.name, key, command, request, replies.slots.tail);
     }
   }
 
@@ -321,9 +327,11 @@ export class DataCommands implements Started {
       connection.replies.admittedBytes = 0;
       // A blocking command such as BLMOVE also pushes an element, which may wake other clients.
       if (spec.creates) this.#mayHaveWoken = true;
-      for (const { key } of wait.sources) connection.server.peerWaiters.announce(keyspace.name, key);
+      const onWaiting = (): void => {
+        for (const { key } of wait.sources) connection.server.peerWaiters.announce(keyspace.name, key);
+      };
       const followsWrites = connection.replies.pending > 0;
-      const blocking = { keyspace, spec, args, wait, consistency, followsWrites, earlier: connection.held };
+      const blocking = { keyspace, spec, args, wait, consistency, followsWrites, earlier: connection.held, onWaiting };
       this.#blocking = new BlockingCall(connection, command, blocking, nowMs);
     }
     return null;
@@ -377,7 +385,7 @@ export class DataCommands implements Started {
       (server.redirects ? redirection(connection, [request.byteString(1)]) : null) ?? writeRefusal(connection);
     if (refusal !== null) return replies.refuse(command, refusal, nowMs);
     if (blockedCalls.size > 0) this.#noteWaking(command, [request.byteString(1)]);
-    if (server.peerWaiters.exist) this.#notePush(command, [request.byteString(1)]);
+    if (blockedCalls.size > 0 || server.peerWaiters.exist) this.#notePush(command, [request.byteString(1)]);
     const { name } = command;
     const token = replies.open(command, LIGHT_PLAN, nowMs);
     if (keyspace.call?.(name, request, connection, token) === true) return;

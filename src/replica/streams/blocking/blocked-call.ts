@@ -61,6 +61,8 @@ export interface BlockingRequest {
   readonly followsWrites?: boolean;
   /** The client's earlier commands that a rewind has refused. The call goes on only when they have run. */
   readonly earlier?: { readonly size: number };
+  /** Called whenever the call finds no supply. */
+  onWaiting?(): void;
   /** Called at most once, when the call begins to wait. */
   onBlocked(): void;
   /** Called once, possibly before `begin` returns. */
@@ -229,6 +231,7 @@ export class BlockedCall implements Queued {
 
   #block(): void {
     this.#failingSinceMs = null; // From here on the call's queues notice a missing leader.
+    this.request.onWaiting?.();
     if (this.isBlocked) return;
     this.isBlocked = true;
     this.#announce();
@@ -256,6 +259,7 @@ export class BlockedCall implements Queued {
 
   /** Reads the supplies of all keys: with one read if they are in one partition, otherwise with one for each. */
   #check(): void {
+    this.request.onWaiting?.();
     const sources = this.#places.map(({ source }) => source);
     const isOneRead = !this.isBlocked && this.#isAtomic;
     const parts = isOneRead

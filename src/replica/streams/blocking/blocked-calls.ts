@@ -102,6 +102,13 @@ export class BlockedCalls {
     return this.#keyspaces.get(keyspace)?.hasIdleCalls(key) === true;
   }
 
+  /** Like `hasIdleCalls`, if another replica leads the key's partition, so that other writes may reach the log before the pop. */
+  popsElsewhere(keyspace: Keyspace, key: KeyString): boolean {
+    if (!this.hasIdleCalls(keyspace, key)) return false;
+    const { partitions } = keyspace;
+    return (partitions?.groups[partitions.of(key)] ?? keyspace).leader()?.isSelf !== true;
+  }
+
   /**
    * Submits the pops that a write will cause right behind it, so that its client's next write need not wait for them.
    * Returns the calls for which that is not possible, or null.
@@ -115,7 +122,7 @@ export class BlockedCalls {
     for (const [keyspace, queues] of this.#keyspaces) for (const key of queues.keys) yield [keyspace, key];
   }
 
-  /** Resolves once the calls that wait for the key have had their turn at a committed push of another replica's client. */
+  /** Resolves once the calls that wait for the key have had their turn at a committed push. */
   async servePushed(keyspace: Keyspace, key: KeyString, supply: number): Promise<void> {
     await this.#keyspaces.get(keyspace)?.servePushed(key, supply);
   }

@@ -12,7 +12,7 @@ const WINDOW = { min: 4, max: 16, latencyMs: 500 } as const;
  * The share of their full sizes that the backlog and a new frame have. It begins small, doubles with each request that ends within
  * `fastMs`, and halves with each that takes `slowMs`: a slow cluster would apply a window of full frames only after their timeout.
  */
-const SHARE = { min: 1 / 16, fastMs: 2000, slowMs: 8000 } as const;
+const SHARE = { min: 1 / 8, fastMs: 2000, slowMs: 8000 } as const;
 /** The most bytes of unwritten frames at which `send` waits. Below it, the source is read while the cluster writes. */
 export const BACKLOG_BYTES = 16 * 1024 * 1024;
 /** The least that a frame counts in the backlog, which bounds the length of the queue. */

@@ -18,7 +18,7 @@ const NEXT = [
 ] as const;
 
 for (const [place, keyspace, isLeader] of PLACES) {
-  t.test(`at ${place}, the replies go to the pusher, the worker, and the pusher's next command`, async (t) => {
+  t.test(`at ${place}, the worker's reply precedes that of the pusher's next command`, async (t) => {
     const { cluster } = await startVirtualRedis(t, { replicas: 3, keyspaces: { default: keyspace } });
     const node = await (isLeader ? cluster.leader() : cluster.follower());
     const [pusher, worker] = [connectTo(node), connectTo(node)];
@@ -34,7 +34,9 @@ for (const [place, keyspace, isLeader] of PLACES) {
           replies.push(...pusher.take());
         }
         const name = [...push, ...next].join('; ');
-        t.equal(await popped, push.length + (next[0] === 'MULTI' ? 2 : 0), `${name}: replies before the pop`);
+        // At a follower the push is answered after the pop, which a write at the leader could otherwise overtake.
+        const before = isLeader ? push.length + (next[0] === 'MULTI' ? 2 : 0) : 0;
+        t.equal(await popped, before, `${name}: replies before the pop`);
         t.matchStrict(replies.slice(push.length).join(), served, name);
       }
     }

@@ -177,7 +177,7 @@ t.test('frames shrink when the cluster slows down', async (t) => {
     await sender.idle();
     kibs.push(sender.frameBytes / 1024);
   }
-  t.strictSame(kibs, [32, 64, 128, 128, 64, 32]);
+  t.strictSame(kibs, [64, 128, 256, 256, 128, 64]);
 });
 
 t.test('the source runs ahead of the cluster by a bounded backlog, which a failure discards', async (t) => {
@@ -189,15 +189,15 @@ t.test('the source runs ahead of the cluster by a bounded backlog, which a failu
     for (; ; accepted++) await sender.send('k', body);
   })();
   await new Promise(setImmediate);
-  t.strictSame([accepted, pending.length, sender.frameBytes], [3, 4, 16_384], 'until the cluster has shown its speed');
-  for (let answers = 0; answers < 4; answers++) {
+  t.strictSame([accepted, pending.length, sender.frameBytes], [7, 4, 32_768], 'until the cluster has shown its speed');
+  for (let answers = 0; answers < 3; answers++) {
     pending.shift()?.();
     await new Promise(setImmediate);
   }
-  t.strictSame([accepted, pending.length, sender.frameBytes], [67, 8, 262_144]);
+  t.strictSame([accepted, pending.length, sender.frameBytes], [66, 7, 262_144]);
   pending.shift()?.();
   await new Promise(setImmediate);
-  t.equal(accepted, 68, 'a written frame makes room for one more');
+  t.equal(accepted, 67, 'a written frame makes room for one more');
   pending.shift()?.(new KvorumError('forbidden'));
   await t.rejects(sending, { code: exactly('forbidden') });
   for (const settle of pending.splice(0)) settle();

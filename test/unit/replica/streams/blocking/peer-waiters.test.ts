@@ -10,8 +10,9 @@ function open(): { waiters: PeerWaiters; sent: WaiterOrder[]; endTurn: () => voi
   const sent: WaiterOrder[] = [];
   const [turn, timers] = [new Set<() => void>(), new Set<() => void>()];
   const waiters: PeerWaiters = new PeerWaiters({
-    calls: { *awaitedKeys() {}, servePushed: () => Promise.resolve() },
+    calls: { *awaitedKeys() {}, hasIdleCalls: () => false, servePushed: () => Promise.resolve() },
     scheduler: {
+      after: () => () => undefined,
       nextTurn: (task) => void turn.add(task),
       every: (_ms, task) => {
         timers.add(task);
