@@ -397,6 +397,10 @@ export class NodeRouter implements Router {
     return this.#options.replica.scriptReplica;
   }
 
+  get followsStall(): boolean {
+    return this.#options.replica.followsStall;
+  }
+
   onLargeData(): void {
     this.#options.replica.onLargeData();
   }

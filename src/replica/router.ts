@@ -162,6 +162,8 @@ export interface Router {
   atTurnEnd(flush: () => void): void;
   /** Sends heartbeats that are due. A long read calls it every few milliseconds. */
   keepAlive(): void;
+  /** True if the replica has just stood still, so that a request or a close may be much older than it seems. */
+  readonly followsStall?: boolean;
   /** Reports that a request of at least LIMITS.largeValueBytes is arriving, which may stall the replica. */
   onLargeData(): void;
   /** Decides when heavy reads run. */

@@ -21,6 +21,7 @@ const UNBLOCKED: Outcome = { kind: 'reply', reply: { error: 'UNBLOCKED client un
 
 export interface BlockingConnection extends Pick<Client, 'address' | 'author' | 'closed' | 'closing' | 'server'> {
   readonly hasClientClosed: boolean;
+  readonly hasWaitedSinceClose: boolean;
   readonly replies: ReplyQueue;
   scheduleFlush(): void;
 }
@@ -57,11 +58,11 @@ export class BlockingCall {
 
   /** Abandons a command that waits for a client that has closed. A command that need not wait is part of the client's pipeline. */
   endIfClientClosed(): void {
-    const { hasClientClosed, server } = this.#connection;
+    const { hasClientClosed, hasWaitedSinceClose, server } = this.#connection;
     if (!hasClientClosed || this.hasEnded) return;
-    if (this.isBlocked) this.abandon();
-    else if (this.#call?.request.spec.writes === true)
-      this.#cancelAbandon ??= server.scheduler.after(CLOSED_POP_MS, () => this.abandon());
+    const isPop = this.#call?.request.spec.writes === true;
+    if (this.isBlocked || (isPop && hasWaitedSinceClose)) this.abandon();
+    else if (isPop) this.#cancelAbandon ??= server.scheduler.after(CLOSED_POP_MS, () => this.abandon());
   }
 
   /** CLIENT UNBLOCK. Returns false if the command is not blocked. */

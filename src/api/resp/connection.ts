@@ -803,6 +803,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   #onClientClosed(): void {
     if (this.#closed) return;
     this.#hasReadAll = true;
+    this.hasWaitedSinceClose ||= this.#wentOnMs === null && this.server.router.followsStall === true;
     this.#wentOnMs ??= this.server.clock.monotonicMs();
     this.#data.blocking?.endIfClientClosed();
     this.scheduleFlush();

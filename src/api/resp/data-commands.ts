@@ -10,7 +10,7 @@ import { PROGRESS_ARGUMENTS } from '../../kv/command-fields.js';
 import type { Command, CommandResult } from '../../kv/types.js';
 import type { Keyspace, ReadOptions, ReadWaiter, WriteOptions, WriteWaiter } from '../../replica/router.js';
 import type { PartlyRewinding } from '../../replica/routing/partitioned/gathered-write.js';
-import { currentConsistency } from '../../replica/routing/supply.js';
+import { currentConsistency, hasLocalSupply } from '../../replica/routing/supply.js';
 import { AwaitedPushes, mayPush } from './awaited-pushes.js';
 import { BlockingCall } from './blocking-call.js';
 import { checkKey, checkValue } from './checks.js';
@@ -43,6 +43,9 @@ const NOTHING_DONE: CommandResult = { revision: revision(0), operations: [], err
 
 /** A write replaces all siblings, because the Redis protocol carries no causal context. */
 const REPLACES_ALL: WriteOptions = { replacesAll: true };
+
+/** The time in which a replica reads what has followed a request in its socket. */
+const OLD_INPUT_MS = 5;
 
 const NO_BYTES = new Uint8Array(0);
 
@@ -84,6 +87,8 @@ type OrderWait =
   | 'pending-watch'
   /** An earlier write may have woken blocked clients. In Redis, the next command sees those clients served. */
   | 'woken-clients'
+  /** The replica has stood still, and the client's close may be waiting behind its pop. */
+  | 'old-input'
   /** A read must see the pending writes, and the keyspace cannot order the read behind them. */
   | 'pending-writes'
   /** A write must stay invisible to the pending reads, and could overtake one of them. */
@@ -115,8 +120,9 @@ export class DataCommands implements Started {
   #waking: WakingWrite | null = null;
   /** Null while no unanswered write has pushed to a key for which clients wait. */
   #pushes: AwaitedPushes | null = null;
-  /** True until the blocked clients that the connection's writes have woken are served. */
+  /** True until the blocked clients that the connection's writes have woken are served, or old input is read. */
   #awaitsWoken = false;
+  #hasAwaitedInput = false;
   /** The reply slot of the last WATCH; null before the first. */
   #watchSlot: number | null = null;
   /**
@@ -158,6 +164,7 @@ export class DataCommands implements Started {
       const args = request.copyArguments();
       const wait = command.blocks(args);
       if (wait !== null && replies.pending > 0 && !this.#attemptsBehindWrites(command, wait)) return 'earlier-replies';
+      if (wait !== null && this.#awaitsOldInput()) return 'old-input';
       if (wait !== null) return this.awaitsPeers(command) ? 'woken-clients' : this.#block(command, args, wait, nowMs);
     }
     if (command.kind === 'read')
@@ -165,9 +172,20 @@ export class DataCommands implements Started {
     return this.#orderOfWrite(command) ?? this.throttle.admitWrite(command, nowMs) ?? this.#startWrite(command, nowMs);
   }
 
+  /** Lets the socket be read once more after a stall. */
+  #awaitsOldInput(): boolean {
+    const { server } = this.#connection;
+    this.#hasAwaitedInput = !this.#hasAwaitedInput && server.router.followsStall === true;
+    if (!this.#hasAwaitedInput) return false;
+    this.#awaitsWoken = true;
+    server.scheduler.after(OLD_INPUT_MS, () => this.#onServed());
+    return true;
+  }
+
   /**
    * True if a blocking command may join the commit of the pending writes, as a worker's next pop joins its acknowledgement.
-   * Its attempt follows them in one log, and no waiting client has a prior claim to what they push.
+   * Its attempt follows them in one log, and no waiting client has a prior claim to what they push. It needs an element in sight:
+   * a sent attempt cannot be recalled, and a delayed one would take a later push from a client that has closed meanwhile.
    */
   #attemptsBehindWrites(command: AnyReadCommand | WriteCommand, { sources }: Wait): boolean {
     const { keyspace, replies, server } = this.#connection;
@@ -175,7 +193,7 @@ export class DataCommands implements Started {
       return false;
     if (keyspace.partitions !== undefined || keyspace.isRerouting === true) return false;
     if (sources.some(({ key }) => server.blockedCalls.hasIdleCalls(keyspace, key))) return false;
-    return this.#orderOfWrite(command) === null;
+    return hasLocalSupply(keyspace, sources) && this.#orderOfWrite(command) === null;
   }
 
   #orderOfRead(command: AnyReadCommand): OrderWait | null {

@@ -527,6 +527,10 @@ export class Replica implements ReplicaView {
     this.#keepAlive.onLargeData();
   }
 
+  get followsStall(): boolean {
+    return this.#timer.followsStall;
+  }
+
   /** Runs `flush` once at the end of this turn (or of the next one, when none is running). */
   atTurnEnd(flush: () => void): void {
     this.#turns.atEnd(flush);

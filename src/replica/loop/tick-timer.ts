@@ -3,6 +3,9 @@ import type { Scheduler } from '../../base/scheduler.js';
 import type { Topology } from '../../config/topology.js';
 import { TickCounter } from '../groups/common/tick-counter.js';
 
+/** The lag of the timer that shows a stall, and the time in which the thread then reads the input of that stall. */
+const STALL_MS = 200;
+
 /** A live view of the members' needs, as in GroupMember. */
 interface Needs {
   readonly dueTicks: number;
@@ -43,6 +46,8 @@ export class TickTimer {
   #firesAtMs = 0;
   /** True from a firing until its ticks are delivered, which sets the timer again. */
   #hasFired = false;
+  /** When the timer last fired after a stall. */
+  #stallEndMs = -Infinity;
 
   constructor(options: TickTimerOptions) {
     this.#options = options;
@@ -63,6 +68,12 @@ export class TickTimer {
   /** True if the timer does not fire at the next tick, and so has to be told of new work. */
   get isSleeping(): boolean {
     return this.counter.dueTicks > 1 && this.#running && !this.#isPulsing;
+  }
+
+  /** True if the thread has just stood still, so that its sockets may hold old input. */
+  get followsStall(): boolean {
+    const nowMs = this.#options.clock.monotonicMs();
+    return this.#running && (nowMs - this.#firesAtMs > STALL_MS || nowMs - this.#stallEndMs < STALL_MS);
   }
 
   /** Delivers the elapsed ticks that precede the deadline. Must not be called while an active member runs. */
@@ -108,6 +119,7 @@ export class TickTimer {
     const { clock, scheduler } = this.#options;
     const nowMs = clock.monotonicMs();
     this.#hasFired = true;
+    if (nowMs - this.#firesAtMs > STALL_MS) this.#stallEndMs = nowMs;
     this.#options.onFired(nowMs - this.#firesAtMs);
     if (this.counter.isLateAt(nowMs)) scheduler.nextTurn(() => this.#tick());
     else this.#tick();

@@ -8,6 +8,7 @@ import { CALLS, hasArity } from '../../commands/table.js';
 import type { CallSpec, Reply, Transaction } from '../../commands/types.js';
 import type { Source } from '../../commands/wait.js';
 import type { CallRequest, KvReader } from '../../kv/types.js';
+import { asReadError } from '../damage-errors.js';
 import type { Consistency, Keyspace } from '../router.js';
 
 /** The name of the read call that counts supplies. Its arguments are a blocking command with its name. */
@@ -47,6 +48,20 @@ function supplyOf(tx: Transaction, source: Source): Supply {
     if (error instanceof WrongType) return [null];
     throw error;
   }
+}
+
+/** True if the applied state of a local partition shows a supply. */
+export function hasLocalSupply(group: Keyspace, sources: readonly Source[]): boolean {
+  let hasSupply = false;
+  const onReadable = (_token: number, reader: KvReader): void => {
+    try {
+      hasSupply = suppliesOf(reader, sources).some(([count]) => typeof count === 'number' && count > 0);
+    } catch (error) {
+      asReadError(error); // The call's own read meets the damage again.
+    }
+  };
+  if (group.feed !== undefined) group.read(localConsistency(group), { onReadable, onError: () => undefined }, 0);
+  return hasSupply;
 }
 
 /** True if the reply of a supply call has nothing that would wake a waiting call. */

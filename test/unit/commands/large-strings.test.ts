@@ -78,3 +78,28 @@ t.test('small edits and reads of a large string copy no more than their pages', 
   t.equal(machine.reader.get('k')?.pages?.takeNewBytes(), 3 * 1024 + 1);
   t.ok(machine.flushBytes < flushBytes + 100, 'the memtable counts the string once');
 });
+
+t.test('the history is charged for the edited pages, whatever is read, and bounds the others', async (t) => {
+  const machine = fresh();
+  const history = machine.keepHistory();
+  const edit = (line: string): void => {
+    apply(machine, PAGED_STRINGS_LEVEL, line);
+    history.trim(Infinity, MIB);
+  };
+  edit(`setrange k ${MIB} x`);
+  const read = new Set<unknown>();
+  for (let bit = 0; bit < 400; bit++) {
+    edit(`setbit k ${8 * 2000 * bit} 1`);
+    if (bit % 2 === 0) read.add(machine.reader.get("k")?.source[2000 * bit]);
+  }
+  t.strictSame([...read], [0x80]);
+  const joined = (): Uint8Array | undefined => history.at(history.last)[0]?.item?.source;
+  t.strictSame([history.first, joined() === joined()], [1, false], 'all are retained, and keep no joined bytes');
+  t.ok(Buffer.from(joined() ?? []).equals(machine.reader.get('k')?.source ?? bytes('')));
+  for (let key = 0; key < 10; key++) {
+    edit(`setrange k${key} ${MIB} x`);
+    t.equal(machine.reader.get(`k${key}`)?.source.length, MIB + 1);
+  }
+  edit('setbit k9 0 1');
+  t.equal(history.last - history.first, 4, 'the last four strings that a reader has joined');
+});

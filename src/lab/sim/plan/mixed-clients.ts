@@ -36,6 +36,8 @@ export const MIXED_CLIENT_KINDS = [
   'services',
   'listener',
   'killer',
+  'subscriber',
+  'quitter',
   ...CALM_CLIENT_KINDS,
 ] as const;
 export type MixedClientKind = (typeof MIXED_CLIENT_KINDS)[number];

@@ -94,9 +94,11 @@ export class Gaps {
     if (source.state !== 'left') source.state = reason === 'silent' ? 'cut' : 'lost';
     source.stopTimer?.();
     source.stopTimer = scheduler.after(VERDICT_MS, () => {
+      // A replica that is being removed has dismissed its clients before.
+      if (!this.#options.peers().some((each) => each.peer === peer)) source.state = 'left';
       if (source.state === 'lost') source.state = 'cut';
       if (source.state === 'ended') this.#onEnded(source);
-      source.stopTimer = scheduler.after(BACKLOG_MS - VERDICT_MS, () => this.#onLongAbsence(peer, source));
+      source.stopTimer = scheduler.after(BACKLOG_MS - VERDICT_MS, () => this.#onLongAbsence(source));
     });
   }
 
@@ -116,9 +118,8 @@ export class Gaps {
   }
 
   /** A peer that is cut off may never return to report. Without a majority, the backlogs lapse before a new leader sends them. */
-  #onLongAbsence(peer: ReplicaId, source: Source): void {
+  #onLongAbsence(source: Source): void {
     const peers = this.#options.peers();
-    if (!peers.some((each) => each.peer === peer)) return;
     const hasMajority = 2 * (1 + peers.filter(({ connected }) => connected).length) > 1 + peers.length;
     if (source.state === 'cut' || (source.state === 'ended' && !hasMajority)) this.#options.pubsub.onGap(ANY);
   }

@@ -35,7 +35,7 @@ for (const [place, keyspace, isLeader] of PLACES) {
         }
         const name = [...push, ...next].join('; ');
         // At a follower the push is answered after the pop, which a write at the leader could otherwise overtake.
-        const before = isLeader ? push.length + (next[0] === 'MULTI' ? 2 : 0) : 0;
+        const before = isLeader ? push.length + (next[0] === 'MULTI' ? 2 : 0) : push.length - 1;
         t.equal(await popped, before, `${name}: replies before the pop`);
         t.matchStrict(replies.slice(push.length).join(), served, name);
       }

@@ -27,6 +27,7 @@ import { multiClient } from './multi.js';
 import { pipelineClient } from './pipeline.js';
 import { pubSubClient } from './pubsub.js';
 import { consumer, Producer } from './queue.js';
+import { quitter } from './quitter.js';
 import { RegistrationClient } from './registration.js';
 import { Killer } from './killer.js';
 import { Listener } from './listener.js';
@@ -35,6 +36,7 @@ import { sessionClient } from './session.js';
 import { WatchClient } from './watch.js';
 import { CacheClient } from './cache.js';
 import { StreamClient } from './stream.js';
+import { SubscriberClient } from './subscriber.js';
 import { TrackingClient } from './tracking.js';
 
 const CLIENTS: Readonly<Record<MixedClientKind, (parts: ClientParts) => MixedClient>> = {
@@ -55,6 +57,8 @@ const CLIENTS: Readonly<Record<MixedClientKind, (parts: ClientParts) => MixedCli
   announcer: (parts) => new Announcer(parts),
   listener: (parts) => new Listener(parts),
   killer: (parts) => new Killer(parts),
+  subscriber: (parts) => new SubscriberClient(parts),
+  quitter,
   flush: flushClient,
   databases: (parts) => new DatabasesClient(parts),
   functions: functionsClient,

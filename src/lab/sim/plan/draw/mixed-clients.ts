@@ -43,6 +43,8 @@ const CLIENT_TEMPLATES: Readonly<Record<DrawnKind, ClientTemplate>> = {
   services: { count: [1, 1], thinkMeanMs: [100, 200], needsOrder: true, usesTime: true },
   listener: { count: [1, 1], thinkMeanMs: [150, 400], needsOrder: false, usesTime: false },
   killer: { count: [0, 1], thinkMeanMs: [400, 1000], needsOrder: false, usesTime: false },
+  subscriber: { count: [1, 1], thinkMeanMs: [40, 120], needsOrder: false, usesTime: false },
+  quitter: { count: [2, 2], thinkMeanMs: [10, 100], needsOrder: true, usesTime: false },
   'large-string': { count: [1, 1], thinkMeanMs: [30, 80], needsOrder: true, usesTime: false },
 };
 
