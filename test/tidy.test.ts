@@ -66,8 +66,8 @@ t.test('forbidden calls stay where they belong', async (t) => {
   );
   t.strictSame(
     offenders(/\.versionOf\(/, (path) => inSrc(path) && !path.startsWith('src/transport/')),
-    [],
-    'no message depends on the version of a peer, since 0.10 takes them all',
+    ['src/replica/streams/pubsub/transport.ts'],
+    'only the messages that 0.10 lacks depend on the version of a peer',
   );
   t.strictSame(
     offenders(/\brunPlan\(drawPlan\(\d|\bdrawPlan\([\d_]{4}/, () => true),

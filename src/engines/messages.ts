@@ -63,7 +63,11 @@ export interface PublishReport {
   readonly from: ReplicaId;
   readonly to: ReplicaId;
   readonly lastId: number;
-  readonly channels: readonly { readonly name: Uint8Array; readonly shard: boolean; readonly last: ReportedMessage | null }[];
+  readonly channels: readonly {
+    readonly name: Uint8Array;
+    readonly shard: boolean;
+    readonly last: ReportedMessage | null;
+  }[];
   readonly unlisted: ReportedMessage | null;
   readonly skippedEvents: ReportedMessage | null;
   readonly isLast: boolean;

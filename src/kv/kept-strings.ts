@@ -21,7 +21,11 @@ export class KeptStrings {
   }
 
   /** Returns the version to keep, its own memory, and the shared memory that it is the first to hold. */
-  add(key: KeyString, current: PagedString, revision: number): { kept: PagedString; bytes: number; sharedBytes: number } {
+  add(
+    key: KeyString,
+    current: PagedString,
+    revision: number,
+  ): { kept: PagedString; bytes: number; sharedBytes: number } {
     const chain = this.#last.get(key);
     const next = chain === undefined ? null : current.rebased(chain.current, chain.kept);
     if (chain !== undefined && next !== null) {

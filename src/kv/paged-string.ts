@@ -221,7 +221,8 @@ export class PagedString {
    * the memory of those edits. Null unless this version has come from `previous` by edits alone.
    */
   rebased(previous: PagedString, same: PagedString): { readonly kept: PagedString; readonly bytes: number } | null {
-    if (this.#lineage !== previous.#lineage || this.#since !== previous.#since || this.#base !== previous.#base) return null;
+    if (this.#lineage !== previous.#lineage || this.#since !== previous.#since || this.#base !== previous.#base)
+      return null;
     const kept = new PagedString(this.length, this.#lineage, same.#base, this.#since);
     const groups = (kept.#groups = same.#groups.slice());
     let bytes = REFERENCE_BYTES * Math.max(groups.length, this.#groups.length);
@@ -247,7 +248,8 @@ export class PagedString {
   /** The memory that two versions of one string hold besides their edited pages. */
   static formerBytesOf(one: PagedString, other: PagedString): number {
     const { stored } = one;
-    const bytesOf = (base: Uint8Array | null): number => (base === null || stored?.isWhole(base) === true ? 0 : base.length);
+    const bytesOf = (base: Uint8Array | null): number =>
+      base === null || stored?.isWhole(base) === true ? 0 : base.length;
     return (stored?.readBytes ?? 0) + bytesOf(one.#base) + (other.#base === one.#base ? 0 : bytesOf(other.#base));
   }
 

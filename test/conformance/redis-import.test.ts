@@ -79,7 +79,10 @@ for (const [what, meanwhile, rights, leftOut] of [
     await redis.ask('SET', 'a', '1');
     for await (const _item of items()) for (const command of meanwhile) await redis.ask(...command.split(' '));
     const lines = (findings.document as { left_out: string[] }).left_out;
-    t.strictSame(lines.map((line) => leftOut?.test(line) ?? line), leftOut === null ? [] : [true]);
+    t.strictSame(
+      lines.map((line) => leftOut?.test(line) ?? line),
+      leftOut === null ? [] : [true],
+    );
   });
 }
 

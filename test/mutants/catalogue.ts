@@ -21,6 +21,7 @@ import { ARCHIVE_MUTANTS } from './catalogue/archive.js';
 import { REVERT_MUTANTS } from './catalogue/revert.js';
 import { REWIND_CLIENT_MUTANTS } from './catalogue/rewind-clients.js';
 import { CALM_MUTANTS } from './catalogue/calm.js';
+import { MISSED_MUTANTS } from './catalogue/missed.js';
 import { MIXED_MUTANTS } from './catalogue/mixed.js';
 import { ORIGIN_MUTANTS } from './catalogue/origins.js';
 import { READ_MUTANTS } from './catalogue/reads.js';
@@ -63,6 +64,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...REWIND_CLIENT_MUTANTS,
   ...UPGRADE_MUTANTS,
   ...REDIS_MUTANTS,
+  ...MISSED_MUTANTS,
   ...LIGHT_MUTANTS,
   ...CACHE_MUTANTS,
   ...LEASE_MUTANTS,

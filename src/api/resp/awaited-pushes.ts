@@ -19,7 +19,9 @@ function isPush({ name }: RespCommand): boolean {
 /** True for a write that may add elements to one of its keys. */
 export function mayPush(command: RespCommand): boolean {
   const call = ALL_CALLS.get(command.name);
-  return command.group === 'scripting' || command.name === 'exec' || call?.creates === true || call?.removes === 'moves';
+  return (
+    command.group === 'scripting' || command.name === 'exec' || call?.creates === true || call?.removes === 'moves'
+  );
 }
 
 /** A connection's unanswered pushes to keys for which clients wait (replica/streams/blocking/DESIGN.md). */

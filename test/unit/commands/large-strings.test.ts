@@ -90,7 +90,7 @@ t.test('the history is charged for the edited pages, whatever is read, and bound
   const read = new Set<unknown>();
   for (let bit = 0; bit < 400; bit++) {
     edit(`setbit k ${8 * 2000 * bit} 1`);
-    if (bit % 2 === 0) read.add(machine.reader.get("k")?.source[2000 * bit]);
+    if (bit % 2 === 0) read.add(machine.reader.get('k')?.source[2000 * bit]);
   }
   t.strictSame([...read], [0x80]);
   const joined = (): Uint8Array | undefined => history.at(history.last)[0]?.item?.source;

@@ -70,12 +70,18 @@ t.test('a full send queue closes the subscribers of the dropped messages, before
   const { stats } = cluster.node('n1').transport;
   let sent = 0;
   while (stats.dropped === 0) await publisher.ask(['SPUBLISH', 'plain', `${'x'.repeat(1_000_000)} ${sent++}`]);
-  await publisher.ask(SCRIPT);
   cluster.network.pause('n3', false);
   await cluster.sleep(1);
   await publisher.ask('SPUBLISH plain later');
   t.strictSame(await closedAfter(2000), ['shard']);
-  t.strictSame([heard('shard')?.at(-1), heard('script')], [String(sent - 2), ['m']]);
+  t.equal(heard('shard')?.at(-1), String(sent - 2));
+
+  cluster.network.pause('n3', true);
+  for (const { dropped } = stats; stats.dropped === dropped;)
+    await publisher.ask(['PUBLISH', 'plain', 'x'.repeat(1_000_000)]);
+  await publisher.ask(SCRIPT);
+  cluster.network.pause('n3', false);
+  t.strictSame(await closedAfter(2000), ALL, "a script's message");
 });
 
 t.test('too many channels to list close every subscriber', async (t) => {

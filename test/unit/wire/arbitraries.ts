@@ -438,7 +438,7 @@ export const anyEnvelope: fc.Arbitrary<WireEnvelope> = fc.record({
     anyClient,
     anyPublished,
     anySubscribed,
-  anyPublishReport,
+    anyPublishReport,
     anyReadRound,
     anyDiskReport,
     anyRepair,

@@ -170,7 +170,13 @@ export class Forwarder {
     });
   }
 
-  write(group: GroupId, body: Uint8Array, waitMs: number | undefined, onAnswer: Write['onAnswer'], isWithdrawn?: () => boolean): void {
+  write(
+    group: GroupId,
+    body: Uint8Array,
+    waitMs: number | undefined,
+    onAnswer: Write['onAnswer'],
+    isWithdrawn?: () => boolean,
+  ): void {
     if (this.#stopped !== null) return onAnswer({ kind: 'error', error: this.#stopped });
     const queue = this.#queueOf(group);
     const { deadlineMs, untilMs } = this.#forwarded(body, waitMs, onAnswer); // A spread would cost a microsecond.

@@ -153,7 +153,10 @@ export class PubSub {
   /** Reports a gap to those who should have got a message that was published `ageMs` ago. */
   onGapIn(kind: PublishedBody['kind'], channel: string, ageMs: number): void {
     const { here } = this.subscriptions.recipients(kind, channel);
-    this.#reportGap(here.map(({ subscribers }) => subscribers), ageMs);
+    this.#reportGap(
+      here.map(({ subscribers }) => subscribers),
+      ageMs,
+    );
   }
 
   #reportGap(subscriptions: readonly ReadonlyMap<Subscriber, number>[], ageMs: number): void {

@@ -60,8 +60,10 @@ interface Lane {
   isLate: boolean;
   /** The peer's sequence number that is yet to be acknowledged; 0 if none. */
   owed: number;
-  /** True from a dropped message until the report of it has left. No later message may precede that report. */
-  hasDropped: boolean;
+  /** The kinds of messages that were dropped, until the report of them has left. No later message may precede that report. */
+  dropped: 'plain' | 'any' | null;
+  /** Whether `envelopes` has a message of the backlog. */
+  hasKept: boolean;
   /** True until the peer's subscriptions have arrived. Meanwhile the peer is sent every message. */
   isNew: boolean;
   /** The `afterMessages` of the first plain message; 0 before it. */
@@ -167,7 +169,8 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
       acknowledged: 0,
       isLate: false,
       owed: 0,
-      hasDropped: true,
+      dropped: null,
+      hasKept: false,
       isNew: true,
       afterFirstPlain: 0,
       hasOverflowed: false,
@@ -181,17 +184,22 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
     // Ask for all of the peer's subscriptions, since those from before this link are forgotten.
     this.#uninformed.set(peer, { ask: true });
     this.#scheduleFlush();
-    this.#recover(peer, lane);
+    this.pubsub.backlog.expire();
+    if (this.#report(peer, this.pubsub.recent.losses)) this.pubsub.backlog.resend(peer);
+    else this.#onDropped(lane, 0, true);
   }
 
-  /** Tells a peer which messages are lost for good, and sends it the others again. */
-  #recover(peer: ReplicaId, lane: Lane): void {
-    const { backlog, recent } = this.pubsub;
-    backlog.expire();
-    if (this.inner.queuedBytes(peer) > QUEUE_BYTES_MAX / 2 || !this.#report(peer, recent.losses))
-      return this.#retryLater();
-    lane.hasDropped = false;
-    backlog.resend(peer);
+  #onDropped(lane: Lane, count: number, isKept: boolean): void {
+    this.stats.dropped += count;
+    lane.dropped = isKept ? 'any' : (lane.dropped ?? 'plain');
+    this.#retryLater();
+  }
+
+  /** A link that is too full for the newest messages is not sent the backlog either. */
+  #lossesOf({ dropped }: Lane): Losses {
+    const { recent } = this.pubsub;
+    if (dropped === null) return NO_LOSSES;
+    return dropped === 'plain' ? recent.losses : { ...NO_LOSSES, unlisted: { id: recent.nextId(), ageMs: 0 } };
   }
 
   /** Returns false if the link refuses the report. The lane must have no waiting envelopes. */
@@ -206,13 +214,19 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
   #reportNoLosses(): void {
     this.#stopReporting = null;
     this.#flush();
-    for (const [peer, { hasDropped }] of this.#lanes) if (!hasDropped) this.#report(peer, NO_LOSSES);
+    for (const [peer, { dropped }] of this.#lanes) if (dropped === null) this.#report(peer, NO_LOSSES);
   }
 
   #retryLater(): void {
     this.#stopRetrying ??= this.#scheduler.after(RETRY_MS, () => {
       this.#stopRetrying = null;
-      this.#scheduleFlush();
+      this.#flush();
+      for (const [peer, lane] of this.#lanes) {
+        if (lane.dropped === null) continue;
+        if (this.inner.queuedBytes(peer) < QUEUE_BYTES_MAX && this.#report(peer, this.#lossesOf(lane)))
+          lane.dropped = null;
+        else this.#retryLater();
+      }
     });
   }
 
@@ -335,7 +349,7 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
     this.#flush();
     for (const [peer, lane] of this.#lanes) {
       lane.stopRelearning?.();
-      this.#report(peer, lane.hasDropped ? this.pubsub.recent.losses : NO_LOSSES, true);
+      this.#report(peer, this.#lossesOf(lane), true);
     }
     this.#stopReporting?.();
     this.#stopRetrying?.();
@@ -360,14 +374,19 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
     let isFull = false;
     for (const peer of to) {
       const lane = this.#lanes.get(peer);
-      if (lane === undefined || (lane.hasDropped ||= lane.bytes + this.inner.queuedBytes(peer) > QUEUE_BYTES_MAX)) {
+      if (lane === undefined) {
         this.stats.dropped++;
+        continue;
+      }
+      if (lane.dropped !== null || lane.bytes + this.inner.queuedBytes(peer) > QUEUE_BYTES_MAX) {
+        this.#onDropped(lane, 1, position !== undefined);
         continue;
       }
       lane.envelopes.push({ group: GROUP, message: { type: 'published', from: this.#self, to: peer, id, body } });
       lane.bytes += ENVELOPE_BYTES + body.length;
       lane.afterMessages = this.#sequence + 1;
       if (position === undefined) lane.afterFirstPlain ||= lane.afterMessages;
+      else lane.hasKept = true;
       isFull ||= lane.bytes >= SLICE_BYTES;
     }
     if (isFull) this.#flush();
@@ -381,7 +400,6 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
     this.#scheduler.nextTurn(() => {
       this.#flushing = false;
       this.#flush();
-      for (const [peer, lane] of this.#lanes) if (lane.hasDropped) this.#recover(peer, lane);
     });
   }
 
@@ -394,11 +412,8 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
       lane.envelopes = [];
       lane.bytes = 0;
       if (informed && this.inner.send(peer, envelopes)) this.stats.sent += envelopes.length;
-      else {
-        this.stats.dropped += envelopes.length;
-        lane.hasDropped = true;
-        this.#retryLater();
-      }
+      else this.#onDropped(lane, envelopes.length, lane.hasKept);
+      lane.hasKept = false;
       // The request for an acknowledgement follows the messages, so that the answer covers them.
       if (informed) this.#inform(peer, lane, [], true);
     }

@@ -98,13 +98,20 @@ export async function redisSource(address: RedisAddress, options: RedisSourceOpt
   return { targets: all, ...taken, toleranceMs: TOLERANCE_MS, mayRepeatKeys: true, pages };
 }
 
-async function reportWrites({ address, before }: WatchedServer, { findings, silenceMs }: RedisSourceOptions): Promise<void> {
+async function reportWrites(
+  { address, before }: WatchedServer,
+  { findings, silenceMs }: RedisSourceOptions,
+): Promise<void> {
   const stillness = await stillnessOf(before, await writeCountersOf(address, silenceMs));
   const { host } = address.url;
   if (stillness === 'written')
-    findings.omit(`the writes that ${host} took during the import, in any database: stop its clients and import again, or use --follow`);
+    findings.omit(
+      `the writes that ${host} took during the import, in any database: stop its clients and import again, or use --follow`,
+    );
   if (stillness === 'unknown')
-    findings.omit(`any writes that ${host} took during the import, as its INFO does not count them: check the copy with --verify`);
+    findings.omit(
+      `any writes that ${host} took during the import, as its INFO does not count them: check the copy with --verify`,
+    );
 }
 
 /** The number of databases that a server has; that of a default Redis if the server does not tell. */
@@ -153,7 +160,10 @@ async function describe(
   // A node of a Redis Cluster counts only its own keys, and from Valkey 9 on it may lack a database that others have.
   const masters = info.get('cluster_enabled') === '1' ? mastersOf((await redis.slots()) ?? []) : [];
   const addresses = masters.length === 0 ? [address] : masters;
-  const watch = async (each: RedisAddress): Promise<WatchedServer> => ({ address: each, before: await writeCountersOf(each, silenceMs) });
+  const watch = async (each: RedisAddress): Promise<WatchedServer> => ({
+    address: each,
+    before: await writeCountersOf(each, silenceMs),
+  });
   const servers = mustStandStill === true ? await Promise.all(addresses.map(watch)) : [];
   const sizes = sizesOf(await Promise.all(addresses.map((each) => infoOf(each, silenceMs))));
   // Without INFO, the databases are tried up to the first one that does not exist.
@@ -175,7 +185,10 @@ async function describe(
   return {
     sizes,
     servers,
-    libraries: libraries.map((each) => ({ name: String(each.get('library_name')), code: each.get('library_code') as Buffer })),
+    libraries: libraries.map((each) => ({
+      name: String(each.get('library_name')),
+      code: each.get('library_code') as Buffer,
+    })),
     databases: await databasesOf(redis),
   };
 }

@@ -17,7 +17,9 @@ export async function writeCountersOf(address: RedisAddress, silenceMs: number):
   try {
     const info = await redis.info();
     const stats = (await redis.ifAllowed((connection) => connection.info('commandstats'))) ?? '';
-    const calls = [...stats.matchAll(/^cmdstat_(\S+?):calls=(\d+)/gm)].map(([, name = '', count = '']) => [name, count] as const);
+    const calls = [...stats.matchAll(/^cmdstat_(\S+?):calls=(\d+)/gm)].map(
+      ([, name = '', count = '']) => [name, count] as const,
+    );
     return {
       epoch: ['run_id', 'rdb_saves', 'rdb_last_save_time'].map((name) => info.get(name)).join(),
       changes: info.get('rdb_changes_since_last_save'),

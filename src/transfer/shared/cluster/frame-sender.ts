@@ -65,7 +65,8 @@ export class FrameSender {
     this.#queue.push({ keyspace, body, load });
     this.#backlogBytes += Math.max(body.length, FRAME_BYTES_MIN);
     this.#fillWindow();
-    while (this.#backlogBytes >= BACKLOG_BYTES * this.#share && this.#failure === null) await Promise.race(this.#inFlight.values());
+    while (this.#backlogBytes >= BACKLOG_BYTES * this.#share && this.#failure === null)
+      await Promise.race(this.#inFlight.values());
     this.#check();
   }
 

@@ -3,7 +3,13 @@ import t, { type Test } from 'tap';
 import { ScriptClient, startScriptCluster } from '../../../fixtures/script-clients.js';
 
 const trimmed = (value: string): string[] => ['MULTI', `LPUSH k ${value}`, 'LTRIM k 0 0', 'EXEC'];
-const script = (value: string): string[] => ['EVAL', "redis.call('DEL', 'k') redis.call('RPUSH', 'k', ARGV[1])", '1', 'k', value];
+const script = (value: string): string[] => [
+  'EVAL',
+  "redis.call('DEL', 'k') redis.call('RPUSH', 'k', ARGV[1])",
+  '1',
+  'k',
+  value,
+];
 
 async function start(t: Test, keyspace: object = {}) {
   const cluster = await startScriptCluster(t, { topology: { keyspaces: { default: keyspace } } });

@@ -199,7 +199,7 @@ t.test(
     const waiting: (() => void)[] = [];
     pubsub.peers = {
       isIntroducing: false,
-    onSubscriptions: () => undefined,
+      onSubscriptions: () => undefined,
       whenDelivered: () => false,
       publish: () => undefined,
       whenKnown: (done) => waiting.push(done) > 0,

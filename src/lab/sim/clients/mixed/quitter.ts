@@ -36,7 +36,10 @@ export function quitter(parts: ClientParts): MixedClient {
         const read = commandOf([['llen', key]]);
         const done = await connection.retryUntilDone(() => connection.write(read, { changes: () => [] }));
         if (done.history === history && done.result.replies?.[0] === 0)
-          throw new Violation('closed-pop', `the job in ${key} is gone, although its worker at ${at} had closed before the push`);
+          throw new Violation(
+            'closed-pop',
+            `the job in ${key} is gone, although its worker at ${at} had closed before the push`,
+          );
       }
     },
   };

@@ -12,6 +12,8 @@ export class Host implements StreamNetwork {
   readonly streams = new Set<SimStream>();
   /** True while sending messages that must arrive in order and at most once, as transport.ts promises. */
   keepsOrder = false;
+  /** True while pub/sub is written, which relies on TCP to lose a message only together with its connection. */
+  isRetransmitted = false;
   readonly #machine: Machine;
   readonly #runId: number;
   #listener: ListenerHandlers | null = null;

@@ -89,8 +89,9 @@ class ObservedLinks extends WrappedTransport {
     if (!this.#host.isAlive || !this.isUp(to)) return false;
     for (const { group, message } of envelopes) this.#options.onMessage(group, message);
     this.#host.keepsOrder = envelopes.some(({ message }) => reliesOnOrder(message));
+    this.#host.isRetransmitted = envelopes.some(({ message }) => isPubSubMessage(message));
     const sent = super.send(to, envelopes);
-    this.#host.keepsOrder = false;
+    this.#host.keepsOrder = this.#host.isRetransmitted = false;
     return sent;
   }
 }

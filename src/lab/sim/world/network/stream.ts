@@ -69,7 +69,7 @@ export class SimStream implements ByteStream {
     const { faults, prng, stats } = network;
     const chunk = Buffer.concat(buffers);
     const isHandshake = ++this.#writes === 1 || !this.dialled;
-    if (happens(prng, faults.loss)) {
+    if (happens(prng, faults.loss) && !this.#host.isRetransmitted) {
       stats.lost++;
       return;
     }
