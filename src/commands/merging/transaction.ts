@@ -14,6 +14,7 @@ import type { ElementType } from '../../kv/merged/generation.js';
 import { COMPARISONS, type Comparison } from '../../kv/merged/register.js';
 import type { CollectionType, Item, KeyEvent, KeyString } from '../../kv/types.js';
 import type { Arguments, CallSpec } from '../definition.js';
+import { levelRefusal } from '../table.js';
 import { StagedTransaction, type KeysBelow, type StagingOptions, type Transaction } from '../transaction.js';
 import type { EffectRecorder, Target } from './recorder.js';
 import { intentOf, needsOrder, orderedPartOf, type Intent } from './rules.js';
@@ -43,18 +44,19 @@ export class RecordingTransaction extends StagedTransaction {
     return this.#recorder.hasGenerations ? this.#recorder : undefined;
   }
 
-  #refuse(what: string): never {
-    this.refusal ??= needsOrder(what);
+  #refuse(reason: string): never {
+    this.refusal ??= reason;
     throw new CommandAborted(`ERR ${this.refusal}`);
   }
 
   override beginCall({ name, writes }: CallSpec, args: Arguments): void {
     if (!writes) return;
     const what = orderedPartOf(name, args);
-    if (what !== null) this.#refuse(what);
+    if (what !== null) this.#refuse(needsOrder(what));
     this.#intent = intentOf(name, args);
-    if (this.#intent === 'nx' && this.#batchLevel < FIRST_WRITER_LEVEL)
-      this.#refuse(`Until every replica runs version 0.11, ${name.toUpperCase()} with NX`);
+    if (this.#intent !== 'nx' || this.#batchLevel >= FIRST_WRITER_LEVEL) return;
+    const { error } = levelRefusal({ name: `${name} NX`, level: FIRST_WRITER_LEVEL }, this.#batchLevel);
+    this.#refuse(error.slice('ERR '.length));
   }
 
   override notify(event: KeyEvent, key: KeyString): void {
@@ -120,7 +122,7 @@ export class RecordingTransaction extends StagedTransaction {
   }
 
   override create(key: KeyString, type: CollectionType): Collection {
-    if (type === 'list' || type === 'stream') this.#refuse(`A ${type}`);
+    if (type === 'list' || type === 'stream') this.#refuse(needsOrder(`A ${type}`));
     const collection = super.create(key, type);
     collection.journal = new Journal(this.#recorder, collection, null, this.#intent);
     return collection;
@@ -129,7 +131,7 @@ export class RecordingTransaction extends StagedTransaction {
   override store(collection: Collection, event?: string, expiredFields?: number): void {
     super.store(collection, event, expiredFields);
     const item = collection.type === 'hash' ? this.get(collection.key) : null;
-    if (item !== null && storesExpiringFields(item)) this.#refuse('The expiry of a hash field');
+    if (item !== null && storesExpiringFields(item)) this.#refuse(needsOrder('The expiry of a hash field'));
   }
 
   override rename(from: KeyString, to: KeyString): void {

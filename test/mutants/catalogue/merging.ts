@@ -140,6 +140,19 @@ export const MERGING_MUTANTS: readonly Mutant[] = [
   },
   {
     ...MERGING,
+    name: 'last-nx-wins',
+    title: 'of two concurrent ZADD NX, the later one sets the score',
+    plan: contended({ types: ['zset'], removals: 0.4 }, [APART, APART, APART, APART, APART, APART], 400),
+    edits: [
+      {
+        file: 'src/kv/merged/register.js',
+        find: 'return isLater(other, one);',
+        replace: 'return isLater(one, other);',
+      },
+    ],
+  },
+  {
+    ...MERGING,
     name: 'fold-drops-shares',
     title: 'folding the shares of lost disks keeps the increments of only one',
     rule: 'G6',

@@ -2,7 +2,7 @@
 import t from 'tap';
 import { covers } from '../../../../src/base/dot.js';
 import { createPrng } from '../../../../src/base/prng.js';
-import { FORMAT_LEVEL, MERGE_LEVEL } from '../../../../src/kv/feature-level.js';
+import { FIRST_WRITER_LEVEL, FORMAT_LEVEL, MERGE_LEVEL } from '../../../../src/kv/feature-level.js';
 import { effort, FIRST_SEED } from '../../../fixtures/effort.js';
 import { Group, Member } from './members.js';
 import { commandsOf } from './random-commands.js';
@@ -16,7 +16,10 @@ const READS = ['j', 'k'].flatMap((key) =>
 function differences(seed: number): string[] {
   const prng = createPrng(seed);
   const group = new Group(seed % 3 === 0 ? MERGE_LEVEL : FORMAT_LEVEL);
-  const { batch, pick } = commandsOf(prng);
+  const { batch: drawn, pick } = commandsOf(prng);
+  // A member of an old level would refuse ZADD NX.
+  const batch = ({ level }: Member): string[] =>
+    drawn().map((line) => (level < FIRST_WRITER_LEVEL ? line.replaceAll(' nx ', ' lt ') : line));
   const found: string[] = [];
   const compare = (member: Member) => {
     const replayed = new Member(group, 'replayed');
@@ -38,15 +41,15 @@ function differences(seed: number): string[] {
     if (step === 30) member.level = FORMAT_LEVEL;
     if (step % 10 === 0) group.members[2].aheadMs = pick([0, 0, -900, 900]);
     for (const each of seed % 2 === 0 ? group.members : []) each.stepPasses(['j', 'k']);
-    if (action < 22) found.push(...(/.*A bug.*/.exec(member.run(...batch())) ?? []));
+    if (action < 22) found.push(...(/.*A bug.*/.exec(member.run(...batch(member))) ?? []));
     else if (action < 31) member.receive(() => prng.between(0, 3) > 0);
     else if (action < 34) member.restart();
     else if (action === 34) group.settle();
     else if (member !== other) {
       member.syncFrom(other, action === 35, () => {
         if (prng.between(0, 1) === 0) return;
-        other.run(...batch());
-        member.run(...batch());
+        other.run(...batch(other));
+        member.run(...batch(member));
         member.receive(() => prng.between(0, 1) > 0);
       });
       compare(member);

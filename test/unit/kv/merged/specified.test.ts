@@ -2,8 +2,9 @@
 import assert from 'node:assert/strict';
 import t from 'tap';
 import { createPrng } from '../../../../src/base/prng.js';
-import { FORMAT_LEVEL, MERGE_LEVEL } from '../../../../src/kv/feature-level.js';
+import { FIRST_WRITER_LEVEL, FORMAT_LEVEL, MERGE_LEVEL } from '../../../../src/kv/feature-level.js';
 import { executionOf } from '../../../../src/lab/sim/checks/leaderless/truth.js';
+import { callsIn } from '../../../../src/lab/sim/checks/merging/commands.js';
 import { describeKey, describeValue } from '../../../../src/lab/sim/checks/merging/describe.js';
 import { MergeHistory } from '../../../../src/lab/sim/checks/merging/history.js';
 import { MergingRequests } from '../../../../src/lab/sim/clients/merging/requests.js';
@@ -38,6 +39,12 @@ function check(seed: number): number {
       execution: executionOf({ commands, seen, nowMs }, payload),
     });
   };
+  /** A member of an old level would refuse ZADD NX. */
+  const commandFor = (member: Member): MergeCommand => {
+    const command = requests.command();
+    const isRefused = member.level < FIRST_WRITER_LEVEL && callsIn(command).some((words) => words.includes('nx'));
+    return isRefused ? commandFor(member) : command;
+  };
   const settle = (member: Member): void => {
     group.heal();
     const settled = { counter: member.kv.counter, origins: [] };
@@ -56,7 +63,7 @@ function check(seed: number): number {
         () =>
           run(
             member,
-            Array.from({ length: pick(prng, [1, 1, 3]) }, () => requests.command()),
+            Array.from({ length: pick(prng, [1, 1, 3]) }, () => commandFor(member)),
           ),
         20,
       ],

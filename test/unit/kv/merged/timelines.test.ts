@@ -78,7 +78,7 @@ t.test('a condition or a claim that cannot merge is refused', async (t) => {
 
 t.test('NX waits for the feature level at which every member can apply it', async (t) => {
   const [member] = new Group(FIRST_WRITER_LEVEL - 1).members;
-  t.throws(() => member.run('zadd k nx 1 m'), /Until every replica runs version 0\.11, ZADD with NX/);
+  t.throws(() => member.run('zadd k nx 1 m'), /ZADD NX needs feature level 10, and the cluster is at level 9/);
 });
 
 for (const timeline of [...TIMELINES, ...COMPARING, ...ADDING]) {

@@ -19,7 +19,7 @@ const PAUSE_MS_MAX = 200;
 /** The first attempt times out early, as in the real client when another replica is available. */
 const FIRST_ATTEMPT_MS = 300;
 /** The refusal of an option that merges only at a later level than its command. */
-const AWAITS_LEVEL = /merges from feature level/;
+const AWAITS_LEVEL = /(?:merges from|NX needs) feature level/;
 const CALL_MS = 2000;
 /** The chance of staying with the replica that responded last. */
 const LOYALTY = 0.3;

@@ -160,7 +160,7 @@ t.test('a value with a time to live shows when it expires', async (t) => {
 t.test('the prototype of a parsed body is not read', async (t) => {
   const body = '{"__proto__":{"value":"polluted"},"client_id":null}';
   const answer = await ask('PUT', '/kv/proto', { body, headers: { 'content-type': 'application/json' } });
-  t.equal(answer.json['code'], 'missing_value');
+  t.matchStrict(answer.json, { status: 400, detail: /^There is no member "__proto__" here/ });
   t.equal((await ask('PUT', '/kvs/proto', { body, headers: { 'content-type': 'application/json' } })).status, 400);
   t.equal(
     (
