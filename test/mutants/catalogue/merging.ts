@@ -142,7 +142,7 @@ export const MERGING_MUTANTS: readonly Mutant[] = [
     ...MERGING,
     name: 'last-nx-wins',
     title: 'of two concurrent ZADD NX, the later one sets the score',
-    plan: contended({ types: ['zset'], removals: 0.4 }, [APART, APART, APART, APART, APART, APART], 400),
+    test: 'test/unit/kv/merged/timelines.test.ts',
     edits: [
       {
         file: 'src/kv/merged/register.js',

@@ -81,7 +81,8 @@ t.test('one replica with only leaderless keyspaces', async (t) => {
 
     await t.test(`${engine}: COPY takes the selected database, and FLUSHDB any number of keys`, async (t) => {
       const copy = `COPY s t DB ${engine}`;
-      t.strictSame(await talk('SADD s m', copy, copy, `${copy} REPLACE`), [':1', ':1', ':0', ':1']);
+      t.strictSame(await talk('SADD s m', `${copy} REPLACE`, `${copy} REPLACE`), [':1', ':1', ':1']);
+      t.matchStrict((await talk(copy))[0], /^-ERR unsupported_by_engine COPY without REPLACE /);
       t.strictSame(await talk('SCAN 0 TYPE set'), ['*2 0 *2 s t']);
       const replies = await talk(`MSET ${keysOf(1100)}`, 'FLUSHDB', 'INCR k', 'KEYS *', 'FLUSHDB x');
       t.strictSame(replies, ['+OK', '+OK', ':1', '*1 k', '-ERR syntax error']);
