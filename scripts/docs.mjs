@@ -20,3 +20,10 @@ await generate('docs/configuration.md', 'test/manual/configuration.js', 'generat
 await generate('configs/schema.json', 'src/config/schema.js', 'generateConfigurationSchema');
 const redisPage = readFileSync(join(root, 'docs/redis-commands.md'), 'utf8');
 await generate('docs/redis-commands.md', 'test/manual/redis-commands.js', 'generateCommandDocs', redisPage);
+const differencesPage = readFileSync(join(root, 'docs/redis-differences.md'), 'utf8');
+await generate(
+  'docs/redis-differences.md',
+  'test/manual/redis-differences.js',
+  'generateDifferenceDocs',
+  differencesPage,
+);
