@@ -62,7 +62,7 @@ export interface WriteResult extends Acknowledgements {
 /** The result of a batch, whose keys change atomically at one revision. */
 export interface BatchResult extends Acknowledgements {
   readonly revision: number;
-  /** Present if the batch spanned partitions: each applied its part atomically, and `revision` is the sum of theirs. */
+  /** Present if an `mdelete` spanned partitions: each applied its part atomically, and `revision` is the sum of theirs. */
   readonly atomic?: false;
   /** The outcome per key, in request order. */
   readonly results: readonly ('created' | 'replaced' | 'deleted' | 'absent')[];

@@ -22,7 +22,7 @@ import { pinHiddenClass } from '../base/hidden-class.js';
 import { LIMITS } from '../base/limits.js';
 import { CommandAborted } from '../kv/containment.js';
 import type { Reply } from '../lua/reply.js';
-import { isError, type ErrorReply } from './replies.js';
+import { isError, type ErrorReply, type Unsupported } from './replies.js';
 
 const MIB = 1024 * 1024;
 
@@ -142,13 +142,14 @@ export const PROGRESS_WORK = 250_000;
 const COPIED_BYTES_PER_UNIT = 32;
 
 const REFUSED = 'ERR Request too large: ';
+const DECLINED = 'ERR Request refused: ';
 const UNCHANGED = '. Nothing was changed. ';
 const SPLIT_ADVICE = 'Split it into smaller requests';
 
 /** Ends a request that has passed a bound. The message is an error line of the Redis protocol. */
 export class BudgetExceeded extends CommandAborted {
-  constructor(reason: string, advice = SPLIT_ADVICE) {
-    super(`${REFUSED}${reason}${UNCHANGED}${advice}`);
+  constructor(reason: string, advice = SPLIT_ADVICE, heading = REFUSED) {
+    super(`${heading}${reason}${UNCHANGED}${advice}`);
     this.name = 'BudgetExceeded';
   }
 }
@@ -156,11 +157,13 @@ export class BudgetExceeded extends CommandAborted {
 /**
  * Returns why a transaction has exceeded its budget; null if it has not. Such a transaction answers each of its calls
  * with the message of `BudgetExceeded`. Replies travel between replicas of all releases as plain error lines
- * (reply-codec.ts), so the wording of REFUSED and UNCHANGED is a wire format, and this function is its only parser.
+ * (reply-codec.ts), so the wording of REFUSED, DECLINED and UNCHANGED is a wire format, and this function is its only parser.
  */
 export function budgetRefusal(replies: readonly Reply[]): string | null {
   const isRefusal = (reply: Reply | undefined): reply is ErrorReply =>
-    isError(reply) && reply.error.startsWith(REFUSED) && reply.error.includes(UNCHANGED);
+    isError(reply) &&
+    (reply.error.startsWith(REFUSED) || reply.error.startsWith(DECLINED)) &&
+    reply.error.includes(UNCHANGED);
   const [first] = replies;
   return isRefusal(first) && replies.every(isRefusal) ? first.error.slice('ERR '.length) : null;
 }
@@ -328,6 +331,12 @@ export class Budget {
   /** Ends the whole request. `reason` names the limit that it has met, and the option if there is one. */
   refuse(reason: string, advice?: string): never {
     throw this.exceed(reason, advice);
+  }
+
+  /** Ends the whole request at a command that Redis would run in its place, so that no request takes effect by half. */
+  decline({ advice, reason }: Unsupported): never {
+    this.#exceeded ??= new BudgetExceeded(reason, advice, DECLINED);
+    return this.refuse(reason);
   }
 
   /** Like `refuse`, but returns the exception. */

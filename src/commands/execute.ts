@@ -3,7 +3,7 @@ import { FLUSHES } from '../access/denied-commands.js';
 import { hashTag } from '../base/hash-slot.js';
 import { LIMITS } from '../base/limits.js';
 import { CommandAborted, failureOf } from '../kv/containment.js';
-import { ADMISSION_LEVEL, QUEUED_CALLS_LEVEL } from '../kv/feature-level.js';
+import { ADMISSION_LEVEL, QUEUED_CALLS_LEVEL, RUNS_ONCE_LEVEL } from '../kv/feature-level.js';
 import type { CallRequest, Calls, KvReader } from '../kv/types.js';
 import { ScriptAborted } from '../lua/index.js';
 import { stringOf } from './arguments.js';
@@ -12,7 +12,7 @@ import { flushReport } from './flush-report.js';
 import { runLoggedScript } from './legacy/logged-scripts.js';
 import { PRIVATE_CHECK } from './private-calls.js';
 import { ReadTransaction, readContained } from './read.js';
-import { isError, limitReasonOf, sizeAdviceOf, sizeLimitError } from './replies.js';
+import { isError, limitReasonOf, sizeAdviceOf, sizeLimitError, unsupportedOf } from './replies.js';
 import { REVISION_CHECK, REWIND_HOLD } from './revert-calls.js';
 import type { FullKeyspace } from './script-bound.js';
 import { AdmittedReplies, REPLY_DROPPED, REPLY_TOO_LARGE, ReplyLimit, sizeOfReply } from './reply-limit.js';
@@ -169,7 +169,9 @@ function runContained(
 
 /** Passes on the reply of one of several calls. In the leader's run, the error of a limit ends the request instead. */
 function unlessLimit({ budget, valueBytes }: Transaction, reply: Reply): Reply {
-  const reason = budget.isLocal ? limitReasonOf(reply, valueBytes) : undefined;
+  if (!budget.isLocal || !isError(reply)) return reply;
+  const [why, reason] = [unsupportedOf(reply), limitReasonOf(reply, valueBytes)];
+  if (why !== undefined) return budget.decline(why);
   return reason === undefined ? reply : budget.refuse(reason, sizeAdviceOf(reply));
 }
 
@@ -239,8 +241,12 @@ export function readScript(reader: KvReader, call: CallRequest, limits: Limits, 
   const host = hostOf(call, { ...limits, level: COMMANDS_LEVEL }, reader.revision, around, (spec, args) => {
     chargeCall(tx.budget, args);
     footprint?.onCall(spec, args);
-    return runCall(tx, spec, args);
+    const result = runCall(tx, spec, args);
+    const why = unsupportedOf(result);
+    return why === undefined ? result : tx.budget.decline(why);
   });
+  // The reader of a script without keys has all partitions.
+  host.seesAllKeys = !tx.isPartition || scriptKeys(call).length === 0;
   const reply = readContained(() => runScriptCall(call, tx, host), reader.onProgress);
   context?.clock?.raise(time.toldUs);
   return footprint === undefined ? reply : [reply, footprint.reply()];
@@ -261,6 +267,7 @@ function hostOf(
     replica,
     commands: { get: (name) => findCall(name, level) },
     run: runCommand,
+    seesAllKeys: tags === null || level < RUNS_ONCE_LEVEL,
     // Only keys that share a hash tag with the script's declared keys are certain to be in this partition.
     isElsewhere: (spec, args) =>
       tags !== null && keyArguments(spec, args).some((key) => !tags.has(hashTag(stringOf(key)))),

@@ -12,7 +12,7 @@ import { defineCommands, type Run, type ToOperations } from './definition.js';
 import { encodingOf } from './encodings.js';
 import { keys, scan } from './key-iteration.js';
 import { typeOf } from './matching.js';
-import { NO_SUCH_KEY, NOT_AN_INTEGER, OK, SYNTAX_ERROR } from './replies.js';
+import { NO_SUCH_KEY, NOT_AN_INTEGER, OK, SYNTAX_ERROR, unsupportedError } from './replies.js';
 import { integer, key, multiple, oneOf, optional, pattern, string, word } from './syntax.js';
 import type { Transaction, Reply } from './types.js';
 import { genericEvent, notifyReplaced, remove, stringEvent } from './values.js';
@@ -60,14 +60,17 @@ function rename(replaces: boolean): Run {
   };
 }
 
+const OTHER_KEYSPACE = unsupportedError('ERR COPY works within one keyspace here: leave out DB', {
+  reason: 'A script or transaction is for one keyspace',
+  advice: 'Send COPY with DB by itself',
+});
+
 const copy: Run = (tx, args) => {
   let replaces = false;
   for (let at = 2; at < args.length; at++) {
     const word = wordOf(args[at]);
-    if (word === 'db' && at + 1 < args.length) {
-      const why = 'ERR COPY works within one keyspace here: leave out DB';
-      return integerOf(args[at + 1]) === null ? NOT_AN_INTEGER : { error: why };
-    }
+    if (word === 'db' && at + 1 < args.length)
+      return integerOf(args[at + 1]) === null ? NOT_AN_INTEGER : OTHER_KEYSPACE;
     if (word !== 'replace') return SYNTAX_ERROR;
     replaces = true;
   }

@@ -52,6 +52,26 @@ export function limitReasonOf(reply: Reply, valueBytes: number): string | undefi
   return isError(reply) ? limitReasons.get(reply)?.(valueBytes) : undefined;
 }
 
+/** The reason why a call cannot run in a script or transaction, and the remedy. */
+export interface Unsupported {
+  readonly reason: string;
+  readonly advice: string;
+}
+
+const unsupported = new WeakMap<ErrorReply, Unsupported>();
+
+/** Creates the error for a call that Redis would run. In a script or transaction, it undoes the whole request like a limit. */
+export function unsupportedError(error: string, why: Unsupported): ErrorReply {
+  const reply = { error };
+  unsupported.set(reply, why);
+  return reply;
+}
+
+/** The reason of an error that `unsupportedError` has created; undefined for any other reply. */
+export function unsupportedOf(reply: Reply): Unsupported | undefined {
+  return isError(reply) ? unsupported.get(reply) : undefined;
+}
+
 /** Creates Redis' error `error` for a value that `limits.valueBytes` alone refuses. */
 export function valueLimitError(error: string): ErrorReply {
   const reply = { error };

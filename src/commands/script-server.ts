@@ -13,7 +13,7 @@ import { calledCommand } from './container.js';
 import { derivesKeys } from './facts.js';
 import { LIBRARY_ROLES } from './libraries.js';
 import { memoryUsage, samplesOf } from './memory-usage.js';
-import { isError, NOT_AN_INTEGER, NOT_IN_SCRIPTS, wrongArity, type ErrorReply } from './replies.js';
+import { isError, NOT_AN_INTEGER, NOT_IN_SCRIPTS, wrongArity, type ErrorReply, type Unsupported } from './replies.js';
 import { sizeOfReply } from './reply-limit.js';
 import { callerMay, deniedName } from './script-caller.js';
 import { answerPubSub, countReceivers } from './script-channels.js';
@@ -35,6 +35,8 @@ export interface ScriptHost {
   run(spec: CallSpec, args: readonly Uint8Array[]): Reply;
   /** True if the command names keys that may be in other partitions. */
   isElsewhere(spec: CallSpec, args: readonly Uint8Array[]): boolean;
+  /** False if the script runs in one of several partitions. */
+  seesAllKeys: boolean;
   /** Queues a message until the commit. Absent for a script that runs outside the log. */
   publish?(message: ScriptMessage): void;
   /** Absent unless the keyspace is full, and its bound holds for scripts. */
@@ -47,9 +49,15 @@ export interface ScriptHost {
 export const UNKNOWN_IN_SCRIPT = 'ERR Unknown Redis command called from script';
 export const WRONG_ARITY: ErrorReply = { error: 'ERR Wrong number of args calling Redis command from script' };
 const READ_ONLY: ErrorReply = { error: 'ERR Write commands are not allowed from read-only scripts.' };
-const NOT_LOCAL: ErrorReply = { error: 'ERR Script attempted to access a non local key in a cluster node' };
 const NO_CHANNEL: ErrorReply = { error: 'ERR ACL failure in script: No permissions to access a channel' };
-const OTHER_KEYSPACE: ErrorReply = { error: 'ERR A script is for one keyspace: SELECT another one before EVAL' };
+const NOT_LOCAL: Unsupported = {
+  reason: 'Script attempted to access a non local key in a cluster node',
+  advice: 'With partitions, each key of a script needs the {tag} of a key in KEYS',
+};
+const OTHER_KEYSPACE: Unsupported = {
+  reason: 'A script is for one keyspace',
+  advice: 'Send SELECT and MOVE outside the script',
+};
 
 /** Work units for a command that touches no key, and for delivering a message after the commit. */
 const SERVER_COMMAND_WORK = 100;
@@ -165,7 +173,11 @@ export class ScriptCommands implements ScriptServer {
     if (!hasArity(called, args, host.level)) return WRONG_ARITY;
     if (this.#caller.rights !== null && called.flags.includes('admin')) return noCommand(called.name);
     if (this.#isReadOnly && spec.writes) return READ_ONLY;
-    if (host.isElsewhere(spec, args)) return NOT_LOCAL;
+    if (host.isElsewhere(spec, args)) return this.budget.decline(NOT_LOCAL);
+    if (spec.coversShard === true && !host.seesAllKeys) {
+      const reason = `${name.toUpperCase()} is about all partitions, but a script runs in one`;
+      return this.budget.decline({ reason, advice: 'Send it outside the script' });
+    }
     return this.#bound?.refusalOf(spec, called.flags, args) ?? host.run(spec, args);
   }
 
@@ -180,6 +192,8 @@ export class ScriptCommands implements ScriptServer {
         return args.length === 0 ? this.#time() : WRONG_ARITY;
       case 'select':
         return args.length === 1 ? this.#select(args[0]) : WRONG_ARITY;
+      case 'move':
+        return args.length === 2 ? this.budget.decline(OTHER_KEYSPACE) : WRONG_ARITY;
       case 'wait':
         return args.length === 2 ? waitReply(args) : WRONG_ARITY;
       case 'waitaof':
@@ -237,13 +251,13 @@ export class ScriptCommands implements ScriptServer {
   #select(argument: Uint8Array | undefined): Reply {
     const database = integerOf(argument);
     if (database === null) return NOT_AN_INTEGER;
-    return Number(database) === this.#caller.database ? { status: 'OK' } : OTHER_KEYSPACE;
+    return Number(database) === this.#caller.database ? { status: 'OK' } : this.budget.decline(OTHER_KEYSPACE);
   }
 
   #memoryUsage(args: readonly Uint8Array[]): Reply {
     if (args.length < 2) return WRONG_ARITY;
     const host = this.#host;
-    if (host.isElsewhere(callNamed('type'), args.slice(1, 2))) return NOT_LOCAL;
+    if (host.isElsewhere(callNamed('type'), args.slice(1, 2))) return this.budget.decline(NOT_LOCAL);
     this.budget.charge(SERVER_COMMAND_WORK * args.length);
     const samples = samplesOf(args);
     if (typeof samples !== 'number') return samples;

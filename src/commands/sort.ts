@@ -16,7 +16,15 @@ import type { Reply } from '../lua/reply.js';
 import { cStringOf, doubleOf, integerOf, stringOf, valueOf, wordOf } from './arguments.js';
 import { defineCommands, type Arguments } from './definition.js';
 import type { ArgumentList, Facts } from './facts.js';
-import { sizeLimitError, isError, NOT_AN_INTEGER, SYNTAX_ERROR, WRONG_TYPE, type ErrorReply } from './replies.js';
+import {
+  sizeLimitError,
+  isError,
+  NOT_AN_INTEGER,
+  SYNTAX_ERROR,
+  unsupportedError,
+  WRONG_TYPE,
+  type ErrorReply,
+} from './replies.js';
 import { anyNumberWithToken, block, integer, key, oneOf, optional, pattern, word, type Argument } from './syntax.js';
 import type { Transaction } from './transaction.js';
 import { remove } from './values.js';
@@ -204,9 +212,8 @@ function sortAll(tx: Transaction, source: Collection, by: Pattern | null, option
 }
 
 function elsewhere(option: 'BY' | 'GET'): ErrorReply {
-  return {
-    error: `ERR ${option} option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots.`,
-  };
+  const reason = `${option} option of SORT denied in Cluster mode when keys formed by the pattern may be in different slots`;
+  return unsupportedError(`ERR ${reason}.`, { reason, advice: 'Give the pattern the {tag} of the sorted key' });
 }
 
 /** The results of sorting an existing collection. */

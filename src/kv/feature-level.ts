@@ -89,6 +89,9 @@ export const ELEMENT_UNDO_LEVEL = 10;
 /** The feature level from which a merge batch may have the assignments of ZADD NX (merged/register.ts). */
 export const FIRST_WRITER_LEVEL = 10;
 
+/** The feature level from which a script without keys runs in one partition, and a script there cannot ask about all keys. */
+export const RUNS_ONCE_LEVEL = 10;
+
 /** The highest feature level that changed a format. Commands may add levels (state-machine/supported-level.ts). */
 export const FORMAT_LEVEL = 10;
 

@@ -81,3 +81,8 @@ export const ADVICE = {
   calls: 'Set conflicts: merge, or use a raft keyspace',
   order: 'Use a raft keyspace',
 } as const;
+
+/** Whether the keys are in several partitions. A placed keyspace may have only one. */
+export function hasPartitions({ partitions }: Pick<Keyspace, 'partitions'>): boolean {
+  return partitions !== undefined && partitions.groups.length > 1;
+}

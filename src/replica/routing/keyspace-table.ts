@@ -303,6 +303,12 @@ export class KeyspaceTable {
     return (entry && this.#heldGroup(entry, group)?.own) ?? null;
   }
 
+  /** Whether the group's keyspace has other partitions. */
+  isPartition(group: GroupId): boolean {
+    const entry = this.#entryOf(group);
+    return entry !== undefined && routesOf(entry).length > 1;
+  }
+
   /** The replicas that hold the group; empty if not known yet. */
   holders(group: GroupId): readonly ReplicaId[] {
     const entry = this.#entryOf(group);
@@ -325,8 +331,8 @@ export class KeyspaceTable {
   #ofGroups(config: KeyspaceConfig, groups: readonly GroupRoute[]): Keyspace {
     const [first, ...others] = groups;
     assert(first !== undefined, () => `keyspace ${config.name} has a group`);
-    const isCache = (): boolean => this.#options.replica.accounts.of(config.name).evicts;
-    return others.length === 0 ? first : new PartitionedKeyspace(config, groups, { isCache });
+    const level = (): number => this.#options.replica.level.current;
+    return others.length === 0 ? first : new PartitionedKeyspace(config, groups, { level });
   }
 }
 

@@ -29,8 +29,8 @@ export class PlacedPartitions {
   constructor(options: PlacedPartitionsOptions, config: KeyspaceConfig, ids: readonly GroupId[]) {
     this.#options = options;
     this.#name(config, ids);
-    const isCache = (): boolean => options.replica.accounts.of(config.name).evicts;
-    this.keyspace = new PartitionedKeyspace(config, this.routes, { arePlaced: true, isCache });
+    const level = (): number => options.replica.level.current;
+    this.keyspace = new PartitionedKeyspace(config, this.routes, { arePlaced: true, level });
   }
 
   #name(config: KeyspaceConfig, ids: readonly GroupId[]): void {

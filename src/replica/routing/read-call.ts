@@ -19,6 +19,7 @@ import type { Reply } from '../../commands/types.js';
 import type { CallRequest, KeyString, KvReader } from '../../kv/types.js';
 import { scriptCache, scriptsFailure } from '../../lua/index.js';
 import type { Consistency, Keyspace, ReadOptions, ReadWaiter } from '../router.js';
+import { hasPartitions } from '../capabilities.js';
 import { runSupplyCall, SUPPLY_CALL } from './supply.js';
 import type { FairShare } from '../fair-share.js';
 import { withoutUses } from '../../kv/eviction/no-touch.js';
@@ -108,7 +109,7 @@ export class ReadCall implements ReadWaiter {
     if (remoteReply !== undefined || !runsHere) {
       return this.#waiter.onReadable(token, reader, remoteReply);
     }
-    const { limits, partitions } = this.#keyspace;
+    const { limits } = this.#keyspace;
     const share = this.#share;
     const kind = `fetched ${this.#call.name}`;
     if (share?.admits(kind, this.#hasWaited) === false) {
@@ -116,7 +117,8 @@ export class ReadCall implements ReadWaiter {
       this.#fetches--;
       return share.wait(kind, () => this.start(token));
     }
-    const look = (): Reply => runReadCall(reader, this.#call, limits, partitions !== undefined, this.#scriptReplica);
+    const look = (): Reply =>
+      runReadCall(reader, this.#call, limits, hasPartitions(this.#keyspace), this.#scriptReplica);
     const run = this.#options.noTouch ? (): Reply => withoutUses(look) : look;
     const reply = share === undefined ? run() : share.run(kind, run);
     const missed = this.#misses.flatMap((misses) => [...misses]);

@@ -77,6 +77,7 @@ export class ReplicaKeyspaces {
     const forwarder = replica.forwardWith({
       holders: (group) => this.#nearestFirst(this.table.holders(group)),
       ownGroup: (group) => (group === SYSTEM_GROUP ? this.system?.group : this.table.ownGroup(group)) ?? null,
+      isPartition: (group) => this.table.isPartition(group),
       refusesWrites: (group) => this.table.refusesWrites(group),
       isCatchingUp: () => this.#isCatchingUp(),
       probes: (peer) =>

@@ -132,17 +132,10 @@ export class RoutedKeyspace implements Keyspace {
     const located = this.#held === null ? this.#located(options) : null;
     if (located !== null) return this.#target.submit(command, this.#acrossSplit(command, waiter), token, located);
     const kept = keptCommand(command, options?.onProgress);
-    const run = (rest = options): void => this.submit(this.#inLayout(kept), waiter, token, rest);
+    const run = (rest = options): void => this.submit(kept, waiter, token, rest);
     const fail = (error: KvorumError): void => waiter.onError(token, error);
     if (this.#held === null) this.#catchUp(options ?? {}, keysOfCommand(kept), run, fail);
     else this.#held.add(run, fail);
-  }
-
-  /** Marks calls that have waited through the first split. An unmarked script could store a key in a partition that does not own it. */
-  #inLayout(command: Command): Command {
-    const { calls } = command;
-    if (calls === undefined || this.partitions === undefined) return command;
-    return { ...command, calls: { ...calls, isPartition: true } };
   }
 
   read(consistency: Consistency, waiter: ReadWaiter, token: number, options?: ReadOptions): void {

@@ -100,7 +100,9 @@ t.test('a caller survives forwarding', async (t) => {
 t.test('a script may select its own keyspace only', async (t) => {
   const caller = callerOf([{ role: 'admin' }], 2);
   t.strictSame(evaluate('return redis.call("select", 2)', { caller }), { status: 'OK' });
-  t.matchStrict(evaluate('return redis.call("select", 0)', { caller }), { error: /^ERR A script is for one keyspace/ });
+  t.matchStrict(evaluate('return redis.call("select", 0)', { caller }), {
+    error: /^ERR Request refused: A script is for one keyspace/,
+  });
 });
 
 t.test('an unknown command is named, as harmless text', async (t) => {

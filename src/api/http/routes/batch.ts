@@ -115,8 +115,7 @@ export const BATCH_ROUTES: readonly RouteSpec[] = [
     tag: 'kv',
     operation: 'mput',
     summary: 'Set many keys at once',
-    description:
-      'One atomic batch with one revision. Keys in several partitions get `crosses_partitions`, except in a cache or a merging keyspace, which write one batch per partition.',
+    description: 'One atomic batch with one revision. Keys in several partitions get `crosses_partitions`.',
     perKeyspace: true,
     needsCalls: IS_ATOMIC,
     fields: { shared: WRITE, entries: ENTRIES, session: SESSION },
@@ -124,7 +123,6 @@ export const BATCH_ROUTES: readonly RouteSpec[] = [
     response: part.writeResponses([], {
       200: part.json('All are set', {
         result: { const: 'ok' },
-        atomic: ATOMIC,
         revision: part.COUNT,
         results: results('created', 'replaced'),
         ...part.ACKNOWLEDGED,

@@ -15,7 +15,7 @@ import { encodedSizeOf } from '../../../commands/reply-limit.js';
 import { CALLS, hasArity, keysOf, sizeError } from '../../../commands/table.js';
 import type { CallRequest, Guard, KeyString, KvReader } from '../../../kv/types.js';
 import type { Reply } from '../../../lua/reply.js';
-import { merges } from '../../../replica/capabilities.js';
+import { hasPartitions, merges } from '../../../replica/capabilities.js';
 import type { Keyspace, WriteOptions } from '../../../replica/router.js';
 import { SUPPORTED_LEVEL } from '../../../state-machine/supported-level.js';
 import { admitCall, collectionPartitions } from '../../call-checks.js';
@@ -163,12 +163,11 @@ function keepAliveOf({ router }: Exchange): () => void {
 }
 
 function runRead(exchange: Exchange, keyspace: Keyspace, { args, keys, name, spec }: ParsedCall): void {
-  const { partitions } = keyspace;
   if (collectionPartitions(spec, args, keyspace, keepAliveOf(exchange)) > 1) {
     throw new KvorumError('crosses_partitions', `The keys of ${name} must be in one partition: give them a {tag}`);
   }
   exchange.onlyReads = true;
-  const runHere = (reader: KvReader): Reply => readCall(reader, spec, args, partitions !== undefined);
+  const runHere = (reader: KvReader): Reply => readCall(reader, spec, args, hasPartitions(keyspace));
   readByCall(exchange, keyspace, { keys, call: { name, args }, run: runHere }, (reply, revision) => {
     if (isError(reply)) throw problemOf(reply);
     if (encodedSizeOf(reply, keepAliveOf(exchange)) > LIMITS.requestBytes) throw tooLarge('reply');
@@ -187,8 +186,7 @@ export function runLogged(
   options?: WriteOptions,
 ): void {
   const { keyBytes, valueBytes } = keyspace.limits;
-  const isPartition = keyspace.partitions !== undefined;
-  const calls = { list: list.map(({ args, name }) => ({ name, args })), keyBytes, valueBytes, isPartition, level };
+  const calls = { list: list.map(({ args, name }) => ({ name, args })), keyBytes, valueBytes, level };
   // Only an import can flush here.
   const audit = list.some(({ name }) => name === 'flushdb') ? exchange.flushAuditor() : null;
   const answer: AnswerWrite = (result, headers) => {

@@ -25,13 +25,8 @@ import type { Request } from '../request.js';
 import { availabilityOf } from './availability.js';
 import { readCommand, type AnyReadCommand, type RespCommand, type WriteCommand, type WritePlan } from './command.js';
 
-/** `isPartition` is true if the keyspace has several partitions. */
-export function callsOf(
-  list: readonly CallRequest[],
-  { keyBytes, valueBytes }: SizeLimits,
-  isPartition = false,
-): Calls {
-  return isPartition ? { list, keyBytes, valueBytes, isPartition } : { list, keyBytes, valueBytes };
+export function callsOf(list: readonly CallRequest[], { keyBytes, valueBytes }: SizeLimits): Calls {
+  return { list, keyBytes, valueBytes };
 }
 
 const NO_OPERATIONS: WritePlan['operations'] = [];
@@ -87,8 +82,7 @@ function planWrite(spec: CallSpec, request: Request, keyspace: Keyspace): WriteP
       return Refusal.of(new KvorumError('too_many_operations', detail));
     }
   }
-  const isPartition = spec.readsUndeclaredKeys === true && partitions !== undefined;
-  const command = { operations: NO_OPERATIONS, calls: callsOf([{ name: spec.name, args }], limits, isPartition) };
+  const command = { operations: NO_OPERATIONS, calls: callsOf([{ name: spec.name, args }], limits) };
   const what = `${spec.name.toUpperCase()}${spec.toOperations === undefined ? '' : ' with these options'}`;
   const need = hasCalls
     ? undefined

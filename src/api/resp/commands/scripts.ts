@@ -23,7 +23,7 @@ import type { SystemControl } from '../../../replica/system-control.js';
 import type { CallRequest } from '../../../kv/types.js';
 import { scriptCache, scriptsFailure, type Script } from '../../../lua/index.js';
 import { sha1 } from '../../../lua/redis-helpers.js';
-import { merges } from '../../../replica/capabilities.js';
+import { hasPartitions, merges } from '../../../replica/capabilities.js';
 import type { ScriptControl } from '../../../replica/system-control.js';
 import { needsCalls } from '../../leaderless.js';
 import { keyspaceOf, trackerOf, type Client } from '../client.js';
@@ -169,10 +169,9 @@ function compiled(source: Uint8Array): Script | null {
 }
 
 function planOf(call: CallRequest, client: Client): WritePlan {
-  const { limits, partitions } = keyspaceOf(client);
   return {
     operations: [],
-    command: { operations: [], calls: callsOf([call], limits, partitions !== undefined) },
+    command: { operations: [], calls: callsOf([call], keyspaceOf(client).limits) },
     need: needsCalls('A script reads and writes'),
     answer: (out, result) => {
       noteTime(client, result, 1);
@@ -225,9 +224,9 @@ export function reading(name: string, summary: string, callOf = checkedCall): Re
     call: ({ call }) => call,
     keysIn: ({ call }) => keysOfCall(call),
     look: (reader, { call, client }) => {
-      const { limits, partitions } = keyspaceOf(client);
+      const keyspace = keyspaceOf(client);
       const context = { clock: client.time, replica: client.server.router.scriptReplica };
-      return readScript(reader, call, { ...limits, isPartition: partitions !== undefined }, context);
+      return readScript(reader, call, { ...keyspace.limits, isPartition: hasPartitions(keyspace) }, context);
     },
     answer: writeReply,
   });

@@ -183,7 +183,6 @@ function storeQueued(client: Client, request: Request): Promise<void> | null {
 /** An EXEC with arguments ends the transaction as well, and has an error of its own. */
 function planExec(client: Client, request: Request, limits: SizeLimits): WritePlan | Refusal {
   const { transaction, watches } = client;
-  const keyspace = keyspaceOf(client);
   const why = execRefusal(client, request);
   if (transaction === null) return why ?? new Refusal('ERR EXEC without MULTI');
   const { isTouched } = watches;
@@ -200,7 +199,7 @@ function planExec(client: Client, request: Request, limits: SizeLimits): WritePl
   if (calls.length === 0 && guards.length === 0) return { operations: [], answer };
   const command = {
     operations: [],
-    ...(calls.length > 0 && { calls: callsOf(withCaller(calls, client), limits, keyspace.partitions !== undefined) }),
+    ...(calls.length > 0 && { calls: callsOf(withCaller(calls, client), limits) }),
     ...(guards.length > 0 && { guards }),
   };
   return { operations: [], command, answer };

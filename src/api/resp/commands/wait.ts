@@ -40,8 +40,11 @@ function holdersOf(keyspace: Keyspace): () => number {
 }
 
 /** The errors of Redis for a wait at a follower, at a deposed leader, and without fsync. */
-const onFollower = (name: string): Refusal =>
-  new Refusal(`ERR ${name} cannot be used with replica instances: nothing is written here`);
+const onFollower = (name: string, { partitions }: Keyspace): Refusal =>
+  new Refusal(
+    `ERR ${name} cannot be used with replica instances: ${partitions === undefined ? 'nothing is written here' : LED_ELSEWHERE}`,
+  );
+const LED_ELSEWHERE = 'another replica leads a partition. Each acknowledged write has its write quorum already';
 const UNBLOCKED: Reply = {
   error: 'UNBLOCKED force unblock from blocking operation, instance state changed (master -> replica?)',
 };
@@ -99,7 +102,7 @@ function prepareWait(request: Request, client: Client): Waiting | Refusal {
   const wanted = parseWait(request.shortLivedArguments());
   if (isError(wanted)) return Refusal.ofReply(wanted);
   const keyspace = keyspaceOf(client);
-  if (follows(keyspace)) return onFollower('WAIT');
+  if (follows(keyspace)) return onFollower('WAIT', keyspace);
   return waitFor(keyspace, wanted.timeoutMs, (holders, isLast) =>
     holders >= wanted.replicas || isLast ? holders : null,
   );
@@ -110,7 +113,7 @@ function prepareWaitAof(request: Request, client: Client): Waiting | Refusal {
   const wanted = parseWaitAof(request.shortLivedArguments());
   if (isError(wanted)) return Refusal.ofReply(wanted);
   const keyspace = keyspaceOf(client);
-  if (follows(keyspace)) return onFollower('WAITAOF');
+  if (follows(keyspace)) return onFollower('WAITAOF', keyspace);
   const fsyncs = !client.server.router.skipsFsync;
   if (wanted.needsLocal && !fsyncs) return NO_FSYNC;
   const isDurable = localCopyOf(keyspace);

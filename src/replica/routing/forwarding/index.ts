@@ -17,7 +17,7 @@ const DRAIN_POLL_MS = 2;
 
 /** The routing information that forwarding needs: the groups held here, and the holders of the others. */
 export type HeldGroups = Pick<ForwardingHost, 'holders'> &
-  Pick<ReceiverHost, 'isCatchingUp' | 'ownGroup' | 'refusesWrites'> & {
+  Pick<ReceiverHost, 'isCatchingUp' | 'isPartition' | 'ownGroup' | 'refusesWrites'> & {
     /** Whether a peer that connects must confirm that it has caught up; never, if absent. */
     probes?(peer: ReplicaId): boolean;
   };

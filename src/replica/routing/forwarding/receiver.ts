@@ -59,6 +59,8 @@ export interface ReceiverHost {
   readonly limits?: BudgetLimits | undefined;
   /** The local keyspace of a group, never one that forwards; null if this replica does not hold the group. */
   ownGroup(group: GroupId): Keyspace | null;
+  /** Whether the group's keyspace has other partitions; never, if absent. */
+  isPartition?(group: GroupId): boolean;
   /** Whether a split or a handover is holding the group's writes; never, if absent. */
   refusesWrites?(group: GroupId): boolean;
   /** Whether peers should prefer other holders (returning-peers.ts); never, if absent. */
@@ -208,7 +210,7 @@ export class ForwardedRequests {
     if (call === undefined) return answer.state(reader, options);
     const kind = `forwarded ${call.name}`;
     if (share === undefined || share.admits(kind)) {
-      const run = (): CallAnswer => this.#run(keyspace, reader, call);
+      const run = (): CallAnswer => this.#run(answer.group, keyspace, reader, call);
       const heavyBeforeMs = share?.heavyMs ?? 0;
       const { encoded, reply } = share === undefined ? run() : share.run(kind, run);
       const mayHold = options.holds === true && !(reply instanceof RangeReply) && wakesNobody(reply);
@@ -245,11 +247,11 @@ export class ForwardedRequests {
     return this.#host.clock.monotonicMs() + this.#host.requestTimeoutMs;
   }
 
-  #run(keyspace: Keyspace, reader: KvReader, call: CallRequest): CallAnswer {
+  #run(group: GroupId, keyspace: Keyspace, reader: KvReader, call: CallRequest): CallAnswer {
     const spec = ALL_CALLS.get(call.name);
     const reply =
       spec?.readRange === undefined
-        ? runReadCall(reader, call, keyspace.limits, isPartition(keyspace), this.#host.scriptReplica)
+        ? runReadCall(reader, call, keyspace.limits, this.#host.isPartition?.(group) === true, this.#host.scriptReplica)
         : readForEncoding(reader, spec, call.args);
     const encoded = encodeReplies([reply], new ReportingWriter(this.#host.keepAlive));
     if (encoded.length <= REPLY_BYTES_MAX) return { reply, encoded };
@@ -265,11 +267,6 @@ function missedBy(call: CallRequest, reader: KvReader): readonly KeyString[] {
   return spec === undefined || spec.lookup === 'silent'
     ? []
     : keysOfCall(call).filter((key) => !withoutUses(() => reader.has(key)));
-}
-
-/** A partition is named like its group, and a whole keyspace has no slash in its name. */
-function isPartition({ name }: Keyspace): boolean {
-  return name.includes('/');
 }
 
 /** Decodes, validates and submits a forwarded write. Throws DecodeError. */

@@ -4,6 +4,7 @@ import { partitionOf, partitionOfBytes } from '../../../base/hash-slot.js';
 import type { KeyspaceConfig } from '../../../config/topology.js';
 import { byPartition } from '../../../cluster/placement.js';
 import { PROGRESS_ARGUMENTS } from '../../../kv/command-fields.js';
+import { FORMAT_LEVEL } from '../../../kv/feature-level.js';
 import type { CallWords, Command, KeyString, ValueRef } from '../../../kv/types.js';
 import { runsCalls } from '../../capabilities.js';
 import { closedGroup } from '../../groups/common/reads.js';
@@ -20,7 +21,14 @@ import type {
   WriteOptions,
   WriteWaiter,
 } from '../../router.js';
-import { hasPuts, maySplit, partsOfTransaction, splitCommand, type CommandPart } from './command-parts.js';
+import {
+  callAboutAllKeys,
+  hasPuts,
+  maySplit,
+  partsOfTransaction,
+  splitCommand,
+  type CommandPart,
+} from './command-parts.js';
 import { GatheredRead, type ReadablePartition } from './gathered-read.js';
 import { GatheredWrite } from './gathered-write.js';
 import { shareOf } from './merged-reader.js';
@@ -38,22 +46,22 @@ export class PartitionedKeyspace implements Keyspace {
   readonly admin = null;
   defaultConsistency: Consistency;
   readonly #groups: readonly PartitionKeyspace[];
-  readonly #isCache: () => boolean;
+  readonly #level: () => number;
   readonly #partitionOf: (key: KeyString) => number;
 
   /**
    * `groups` is indexed by partition; its owner replaces the elements when a placed keyspace is split.
-   * `isCache` tells whether the keyspace evicts keys: its clients expect no atomic batches.
+   * `level` gives the cluster's feature level.
    */
   constructor(
     { hashSeed, name }: Pick<KeyspaceConfig, 'name' | 'hashSeed'>,
     groups: readonly PartitionKeyspace[],
     {
       arePlaced = false,
-      isCache = () => false,
-    }: { readonly arePlaced?: boolean; readonly isCache?: () => boolean } = {},
+      level = () => FORMAT_LEVEL,
+    }: { readonly arePlaced?: boolean; readonly level?: () => number } = {},
   ) {
-    this.#isCache = isCache;
+    this.#level = level;
     this.name = name;
     this.#groups = groups;
     this.#partitionOf = (key) => partitionOf(key, groups.length, hashSeed);
@@ -110,6 +118,8 @@ export class PartitionedKeyspace implements Keyspace {
   }
 
   submit(command: Command, waiter: WriteWaiter, token: number, options?: WriteOptions): void {
+    const aboutAll = command.calls !== undefined && this.#groups.length > 1 ? callAboutAllKeys(command) : null;
+    if (aboutAll !== null) return waiter.onError(token, this.#aboutAllKeys(aboutAll));
     const parts = this.#partsOf(command, options);
     const [first] = parts;
     const level = options?.level;
@@ -117,8 +127,8 @@ export class PartitionedKeyspace implements Keyspace {
     // A plain leaderless keyspace scatters only deletes; other commands go to one partition, which gives the refusal.
     const whole = !runsCalls(this) && command.operations.some(({ op }) => op !== 'delete');
     if (parts.length === 1 || whole) {
-      this.#submitTo(first.partition, command, waiter, token, options);
-    } else if (!maySplit(command, options?.onProgress) || (this.can.order && hasPuts(command) && !this.#isCache())) {
+      this.#submitTo(first.partition, command.calls === undefined ? command : first.command, waiter, token, options);
+    } else if (!maySplit(command, options?.onProgress) || hasPuts(command)) {
       waiter.onError(token, new KvorumError('crosses_partitions', this.#crossing(parts.length)));
     } else if (this.can.order && namesReplicas(level) && this.#leadersOf(parts) > 1) {
       const detail = `The keys are in partitions with different leaders, and only the leader knows when level ${level} is reached`;
@@ -145,7 +155,8 @@ export class PartitionedKeyspace implements Keyspace {
   #partsOf(command: Command, options?: RequestOptions): readonly CommandPart[] {
     if (command.operations.length > 0 && command.guards === undefined) return splitCommand(command, this.#partitionOf);
     const { onProgress, partitions: only } = options ?? {};
-    const parts = partsOfTransaction(command, this.#groups.length, this.#reporting(onProgress), onProgress);
+    const layout = { partitions: this.#groups.length, partitionOf: this.#reporting(onProgress), level: this.#level() };
+    const parts = partsOfTransaction(command, layout, onProgress);
     return only === undefined ? parts : parts.filter(({ partition }) => only.includes(partition));
   }
 
@@ -165,6 +176,11 @@ export class PartitionedKeyspace implements Keyspace {
 
   #leadersOf(parts: readonly CommandPart[]): number {
     return new Set(parts.map(({ partition }) => this.#group(partition).leader()?.id)).size;
+  }
+
+  #aboutAllKeys(name: string): KvorumError {
+    const detail = `${name.toUpperCase()} is about all ${this.#groups.length} partitions of keyspace ${this.name}, but a transaction runs in one`;
+    return new KvorumError('crosses_partitions', `${detail}. Send it outside the transaction`);
   }
 
   #crossing(partitions: number): string {

@@ -15,6 +15,14 @@ const READ_KEYS = 10;
 /** Too large to be packed into the record of their key, so that a flush must also delete the elements' own records. */
 const ELEMENTS = ['a', 'b', 'c', 'd', 'e', 'f'].map((name) => padded(name, 900));
 
+const FLUSH_SCRIPT = "return redis.call('FLUSHDB')";
+/** A flush in a transaction or script must cover all partitions too, or be refused. */
+const WRAPPED_FLUSHES: readonly (readonly Words[])[] = [
+  [['multi'], ['flushdb'], ['exec']],
+  [['multi'], ['flushdb'], ['exists', 'version'], ['exec']],
+  [['eval', FLUSH_SCRIPT, '0']],
+];
+
 /**
  * A simulated client that tests FLUSHDB. It creates a keyspace of its own and sometimes splits it. In each round, one connection
  * writes new keys while another may flush, and then recent keys are read. No key is written twice, so the order of its write
@@ -46,7 +54,7 @@ export function flushClient(parts: ClientParts): MixedClient {
   const flush = async (redis: RedisConnection): Promise<void> => {
     const span = { begin: ++clock, end: Infinity };
     check.flushes.add(span);
-    const [reply] = await redis.send([['flushdb']]);
+    const reply = (await redis.send(chance(prng, 0.7) ? [['flushdb']] : pick(prng, WRAPPED_FLUSHES))).at(-1);
     // A refused flush has no effect. One with an unknown outcome stays without an end, since it may take effect at any time.
     if (isError(reply) && !isUnknown(reply)) check.flushes.delete(span);
     if (isError(reply)) return;

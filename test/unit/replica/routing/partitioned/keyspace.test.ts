@@ -67,7 +67,9 @@ t.test('what spans partitions says that it is not atomic, and what cannot be spl
   await t.rejects(client('default').mput(apart), { code: /^crosses_partitions$/ });
   t.strictSame(await client('default').mget(['a', 'b', 'c']), [null, null, null]);
   await client('default').setBound('default', { maxBytes: 1_000_000, eviction: 'allkeys-lru' });
-  t.hasStrict(await client('default').mput(apart), { atomic: false, results: ['created', 'created', 'created'] });
+  await t.rejects(client('default').mput(apart), { code: /^crosses_partitions$/ }, 'in a cache too');
+  for (const [key, value] of apart) await client('default').put(key, value);
+  t.hasStrict(await client('default').mdelete(['x', 'y', 'z']), { atomic: false });
   await client('default').setBound('default', { eviction: 'noeviction' });
   const together = await client('default').mput([['{u}a', '1'], ['{u}b', '2']]); // prettier-ignore
   t.equal(together.atomic, undefined);
