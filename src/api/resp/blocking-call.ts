@@ -50,6 +50,7 @@ export class BlockingCall {
     this.#call = connection.server.blockedCalls.begin({
       ...request,
       author: connection.author,
+      hasClientClosed: () => connection.hasClientClosed,
       onBlocked: () => this.#onBlocked(),
       onEnd: (outcome) => this.#onEnd(outcome),
     });

@@ -49,7 +49,7 @@ export const MISSED_MUTANTS: readonly Mutant[] = [
   mutant(
     'late-pop-of-closed-client',
     "a closed client's pop begins however long it has waited",
-    { mixed: true, by: ['closed-pop'] },
+    CLOSING,
     'api/resp/connection',
     'nowMs - this.#wentOnMs > CLOSED_POP_MS',
     'false',
@@ -65,7 +65,7 @@ export const MISSED_MUTANTS: readonly Mutant[] = [
   mutant(
     'stall-hides-close',
     'a replica takes a close for recent after it has stood still',
-    { mixed: true, by: ['closed-pop'] },
+    CLOSING,
     'replica/loop/replica',
     'this.#timer.followsStall',
     'false',

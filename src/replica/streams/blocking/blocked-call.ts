@@ -61,6 +61,8 @@ export interface BlockingRequest {
   readonly followsWrites?: boolean;
   /** The client's earlier commands that a rewind has refused. The call goes on only when they have run. */
   readonly earlier?: { readonly size: number };
+  /** True once nobody may be left to get an element, so that an interruption withdraws an unsent attempt. */
+  hasClientClosed?(): boolean;
   /** Called whenever the call finds no supply. */
   onWaiting?(): void;
   /** Called at most once, when the call begins to wait. */
@@ -149,7 +151,7 @@ export class BlockedCall implements Queued {
     else this.#serveQueues(() => this.#goOn());
   }
 
-  /** Ends the call with `outcome`, unless a write that has been sent gets an element, which is then the reply. */
+  /** Ends the call with `outcome`, unless a write in flight gets an element, which is then the reply. */
   interrupt(outcome: Outcome): void {
     if (this.#isWriting) this.#interruption ??= outcome;
     else this.#end(outcome);
@@ -354,7 +356,7 @@ export class BlockedCall implements Queued {
     return {
       author: this.request.author,
       patienceMs: this.#host.runtime.cutOffMs,
-      isWithdrawn: () => this.#interruption !== null,
+      isWithdrawn: () => this.#interruption !== null && this.request.hasClientClosed?.() === true,
       onPut: () => {
         throw new InvariantViolation('a call is answered with a result');
       },

@@ -10,6 +10,9 @@ import type { SubscriptionKind } from './subscriptions.js';
 /** The time after the loss of a link in which the peer's last report arrives, or a dial shows that its process has ended. */
 const VERDICT_MS = 1000;
 
+/** The failed dials in a row that show a cut. A process that is just starting or ending may reset one. */
+const DOUBTFUL_DIALS_MAX = 2;
+
 const ANY = (): boolean => true;
 
 /** One process of a peer, as a source of messages. */
@@ -17,14 +20,15 @@ interface Source {
   readonly startNumber: number | undefined;
   /** The id up to which each message of the peer has arrived, or has been judged. */
   heardId: number;
+  doubtfulDials: number;
   /** Whether the peer has sent messages, or keyspace events, of which no other replica has a copy. */
   hasSentMessages: boolean;
   hasSentEvents: boolean;
   /**
    * - `lost`: the link has just closed.
-   * - `cut`: the process may have run on without the link, and have published anything.
+   * - `cut`: this process or a later one may have run without the link, and have published anything.
    * - `ended`: the process has ended together with its link.
-   * - `left`: the process has sent its last report.
+   * - `left`: the process has sent its last report, or none is known.
    */
   state: 'linked' | 'lost' | 'cut' | 'ended' | 'left';
   stopTimer: (() => void) | null;
@@ -54,8 +58,14 @@ export class Gaps {
       if (source.state === 'cut') this.#options.pubsub.onGap(ANY);
       else if (source.state !== 'left') this.#onEnded(source);
     }
-    const unused = { heardId: 0, hasSentMessages: false, hasSentEvents: false, stopTimer: null };
-    this.#sources.set(peer, { startNumber, state: 'linked', ...unused });
+    this.#add(peer, startNumber, 'linked');
+  }
+
+  #add(peer: ReplicaId, startNumber: number | undefined, state: Source['state']): Source {
+    const unused = { heardId: 0, doubtfulDials: 0, hasSentMessages: false, hasSentEvents: false, stopTimer: null };
+    const source = { startNumber, state, ...unused };
+    this.#sources.set(peer, source);
+    return source;
   }
 
   /** `soleChannel` is the channel of a message of which no other replica has a copy; otherwise null. */
@@ -85,6 +95,7 @@ export class Gaps {
     if (source === undefined || source.state === 'left') return;
     source.stopTimer?.();
     source.state = 'linked';
+    source.doubtfulDials = 0;
   }
 
   onPeerDown(peer: ReplicaId, reason: string): void {
@@ -102,10 +113,12 @@ export class Gaps {
     });
   }
 
-  /** Reports that no process listens at the peer's address. */
-  onAbsent(peer: ReplicaId): void {
-    const source = this.#sources.get(peer);
-    if (source?.state === 'lost') source.state = 'ended';
+  /** `isAbsent` proves that no process listens at the peer's address. Without that proof, one may run that is never heard of. */
+  onDialFailed(peer: ReplicaId, isAbsent: boolean): void {
+    const source = this.#sources.get(peer) ?? this.#add(peer, undefined, 'left');
+    source.doubtfulDials = isAbsent ? 0 : source.doubtfulDials + 1;
+    if (isAbsent && source.state === 'lost') source.state = 'ended';
+    if (source.doubtfulDials >= DOUBTFUL_DIALS_MAX) source.state = 'cut';
   }
 
   /** The process may have answered a PUBLISH without sending the message, but not its first one (PubSubPeers.isIntroducing). */

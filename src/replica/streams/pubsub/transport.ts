@@ -137,7 +137,7 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
         handlers.onHandshake?.(peer, folder, credentials, startNumber);
       },
       onDialFailed: (peer, isAbsent) => {
-        if (isAbsent) this.#gaps.onAbsent(peer);
+        this.#gaps.onDialFailed(peer, isAbsent);
         handlers.onDialFailed?.(peer, isAbsent);
       },
       onPeerUp: (peer) => {

@@ -32,7 +32,7 @@ async function start(t: Test, options: VirtualOptions = {}) {
   };
   const clients = async (): Promise<number> =>
     Number(/connected_clients:(\d+)/.exec((await ask('INFO clients'))[0] ?? '')?.[1]);
-  return { ask, clients, connect, sleep };
+  return { ask, clients, connect, node: assertDefined(node, 'a replica runs'), sleep };
 }
 
 for (const [kind, keyspace] of Object.entries(KEYSPACES)) {
@@ -150,8 +150,12 @@ for (const partitions of [1, 4]) {
       for (const before of [[], ['INCR done']]) {
         for (const group of cluster.node('n1').replica.members.keys()) await cluster.lead('n1', group);
         const [worker, other] = [connectTo(cluster.node('n3')), connectTo(cluster.node('n3'))];
+        if (partitions === 1) await ask(push);
         cluster.isolate('n3');
+        // With one partition the worker's replica still sees an element, and so attempts to take it.
+        if (partitions === 1) pusher.send('DEL jobs', 'DEL ranks', 'XTRIM s MAXLEN 0');
         await sleep(10);
+        pusher.take();
         worker.send(...before, pop);
         other.send('INCR beside');
         await sleep(10);
@@ -170,6 +174,19 @@ for (const partitions of [1, 4]) {
     }
   });
 }
+
+t.test('a pop and its close, which a stalled replica reads together, take no later push', async (t) => {
+  const { ask, connect, node } = await start(t);
+  await ask('RPUSH jobs later');
+  const { clock } = node.time;
+  const monotonicMs = clock.monotonicMs.bind(clock);
+  t.capture(clock, 'monotonicMs', () => monotonicMs() + 1000);
+  const worker = connect();
+  worker.send('BLPOP jobs 0');
+  await new Promise(setImmediate);
+  worker.emit('end');
+  t.strictSame([await ask('LLEN jobs'), worker.take(), worker.isClosed], [[':1'], [], true]);
+});
 
 t.test('input that the replica has not read yet is run after its replies have failed', async (t) => {
   const { client, server } = await openRespSession(t);
