@@ -43,6 +43,8 @@ export interface MemberView {
   /** The member's highest role in any keyspace. */
   readonly role: MemberRole;
   readonly region: string | null;
+  /** `<region>/<rack>`, or the rack alone without a region. Absent for a replica without a rack. */
+  readonly rack?: string;
   readonly peer: string | null;
   readonly http: string | null;
   readonly redis: string | null;

@@ -26,6 +26,8 @@ export interface RebalancePlan {
   /** A lower bound on the duration. */
   readonly seconds: number;
   readonly drained: readonly string[];
+  /** True if the moves leave acknowledged writes in fewer racks; `violations` says where. Absent at a replica of 0.10. */
+  readonly lowers_quorum?: boolean;
   readonly keyspaces: readonly {
     readonly keyspace: string;
     readonly moves: readonly (PartitionMove & { readonly bytes: number })[];

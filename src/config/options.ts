@@ -104,7 +104,8 @@ export const OPTIONS: readonly OptionSpec[] = [
     ...ID,
     doc:
       'The failure domain within a region, such as a rack, room or host. Keyspaces with `replicationFactor` or ' +
-      '`replicasPerRegion` spread the copies of each partition over racks as far as possible.',
+      '`replicasPerRegion` spread the copies of each partition over racks as far as possible, and the followers of one rack ' +
+      'count once towards a `semisync` write quorum.',
   },
   {
     path: 'replicas.*.joining',

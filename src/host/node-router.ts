@@ -80,6 +80,7 @@ export class NodeRouter implements Router {
   readonly mintLoadId: (() => number) | undefined;
   readonly departure: Replica['departure'];
   readonly health: Replica['health'];
+  readonly racks: Replica['racks'];
   readonly load: Replica['load'];
   /** Set once the replica refuses new requests during shutdown. */
   draining = false;
@@ -110,6 +111,7 @@ export class NodeRouter implements Router {
     this.self = replica.self;
     this.departure = replica.departure;
     this.health = replica.health;
+    this.racks = replica.racks;
     this.load = replica.load;
     this.#topologyReplicas = topology.replicas.map(({ id, region, peer, http, redis }) => ({
       id,

@@ -1,5 +1,6 @@
-/** The texts about placed partitions that are out of service, or have fewer copies than they should. */
+/** The texts about placed partitions that are out of service, have fewer copies than they should, or too many in one rack. */
 import { listed } from '../base/listed.js';
+import { majorityRack } from '../engines/racks.js';
 import type { Warning } from '../observe/warnings.js';
 import { copiesOf } from '../replica/control/placement/first-placement.js';
 import type { AddressChangeGuard } from '../replica/control/members/addresses/change-guard.js';
@@ -70,4 +71,20 @@ export function partitionWarnings({ cluster, moveGuard, regions, system }: Repli
   const names = listed(short.map(({ name }) => name));
   const detail = `${names} ${short.length > 1 ? 'have' : 'has'} fewer copies than the replication factor. ${remedy}`;
   return [...warnings, { name: 'copies_missing', detail }];
+}
+
+/** Names the `raft` groups that can commit within one rack. Only the leader of the system group gives the warning. */
+export function rackWarnings({ racks, system }: Replica): Warning[] {
+  if (system?.store.leads !== true || !racks.areShared) return [];
+  const { voters } = system.member.memberships.committed.membership;
+  const crowded = majorityRack(voters, racks);
+  const placed = system.records.flatMap(({ assignment = [], config, target = assignment }) =>
+    config.engine === 'raft'
+      ? target.flatMap((holders, at) => (majorityRack(holders, racks) === null ? [] : `${config.name}/${at}`))
+      : [],
+  );
+  const names = [...(crowded === null ? [] : [`the cluster (${crowded.join(', ')})`]), ...placed];
+  if (names.length === 0) return [];
+  const detail = `one rack has a majority of ${listed(names)}, so its loss can take acknowledged raft writes. Add or remove replicas until no rack has a majority, then run kvorum rebalance`;
+  return [{ name: 'majority_in_one_rack', detail }];
 }

@@ -18,7 +18,7 @@ import type { Replica } from '../replica/loop/replica.js';
 import type { Router } from '../replica/router.js';
 import type { Certificates } from '../tls/certificates.js';
 import type { Transport } from '../transport/transport.js';
-import { partitionWarnings } from './partition-warnings.js';
+import { partitionWarnings, rackWarnings } from './partition-warnings.js';
 import { repairWarnings } from './repair-warnings.js';
 import { intentOf } from '../replica/control/members/intents.js';
 
@@ -63,7 +63,7 @@ export class Warnings {
   get all(): readonly Warning[] {
     const others = this.#all.filter(
       ({ name }) =>
-        !/^(archive_|certificate_|copy_|copies_|partitions_|keyspace_|replica_empty$|import_|founder_|address_not_|peer_not_admitted$|history_lost$)/.test(
+        !/^(archive_|certificate_|copy_|copies_|majority_|partitions_|keyspace_|replica_empty$|import_|founder_|address_not_|peer_not_admitted$|history_lost$)/.test(
           name,
         ),
     );
@@ -102,6 +102,7 @@ export class Warnings {
       })),
       ...repairWarnings(replica.repair.status()),
       ...partitionWarnings(replica),
+      ...rackWarnings(replica),
       ...importWarnings(replica),
       ...boundWarnings(replica),
       ...(router === undefined ? [] : rewindWarnings(router)),

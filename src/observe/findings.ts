@@ -102,6 +102,7 @@ const OF_CLUSTER: readonly string[] = [
   'address_not_followed',
   'partitions_unavailable',
   'copies_missing',
+  'majority_in_one_rack',
   'rewind_unfinished',
   'archive_behind',
   'archive_failing',

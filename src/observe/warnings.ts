@@ -26,6 +26,7 @@ export const WARNING_NAMES = [
   'replica_empty',
   'partitions_unavailable',
   'copies_missing',
+  'majority_in_one_rack',
   'keyspace_full',
   'import_unfinished',
   'founder_unguarded',

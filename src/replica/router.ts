@@ -1,3 +1,4 @@
+import type { Racks } from '../engines/racks.js';
 import type { AccessControl } from '../access/access-control.js';
 import type { Quota } from '../access/quota.js';
 import type { ReplicaId } from '../base/brand.js';
@@ -112,6 +113,7 @@ export interface Router {
   readonly defaultKeyspace: Keyspace;
   /** Every replica of the topology and every member that was added. */
   readonly replicas: readonly ReplicaInfo[];
+  readonly racks?: Racks;
   /** The means to send API requests to other replicas. */
   readonly peerApi: PeerApi;
   /** Carries CLIENT KILL and its like to all replicas. */

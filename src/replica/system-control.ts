@@ -328,6 +328,8 @@ export interface KeyspacePlan {
   readonly violations: readonly Violation[];
   /** The number of partitions on each replica after the rebalance. */
   readonly load: ReadonlyMap<ReplicaId, number>;
+  /** Describes how the moves lower the write quorum of a partition; null if they lower none. */
+  readonly lowered: string | null;
 }
 
 export interface RebalanceProgress {

@@ -14,6 +14,9 @@ import { isAdminDirectory, ownReplica } from '../own-cluster.js';
 import { printJson } from '../output/json.js';
 import { lossesOf, progressPrinter } from '../output/member-changes.js';
 import { clientCommand, clientOf, positiveNumber, wantsJson, wholeNumber } from './client-command.js';
+import { printViolations } from './rebalance.js';
+import { loweredQuorum } from '../../replica/control/placement/lowered-quorums.js';
+import { replicaId } from '../../base/brand.js';
 import { confirm, yesOption } from './confirm.js';
 import { learnMembers } from './learn-members.js';
 import { listCommand } from './member-list.js';
@@ -201,8 +204,23 @@ interface Removal {
 /** Shows what the placed keyspaces lack without these replicas. The removal itself reports a plan that is impossible. */
 async function warnOfPlacement(client: KvorumClient, drain: readonly string[]): Promise<void> {
   const plan = await client.rebalance({ dryRun: true, drain }).catch(() => null);
-  for (const { keyspace, violations } of plan?.keyspaces ?? []) {
-    for (const violation of violations) process.stderr.write(`${keyspace}: ${violation}\n`);
+  if (plan !== null) printViolations(plan);
+}
+
+/** Names the keyspaces of all replicas whose write quorum falls without `ids`. */
+async function warnOfQuorums(client: KvorumClient, view: MembersView, ids: readonly string[]): Promise<void> {
+  const { keyspaces } = await client.status();
+  const racks = { of: (id: string) => view.members.find((member) => member.id === id)?.rack ?? null };
+  for (const { keyspace, voters } of view.keyspaces) {
+    const writeQuorum = keyspaces.find((each) => each.keyspace === keyspace)?.['write_quorum'];
+    const after = voters.filter((id) => !ids.includes(id));
+    const lowered = loweredQuorum(
+      voters.map(replicaId),
+      after.map(replicaId),
+      typeof writeQuorum === 'number' ? writeQuorum : null,
+      racks,
+    );
+    if (lowered !== null) process.stderr.write(`${keyspace}: ${lowered}\n`);
   }
 }
 
@@ -219,6 +237,7 @@ async function confirmRemoval(command: Command, client: KvorumClient, name: stri
   const atRisk = new Map(silent.map(({ id }) => [id, leaderless]));
   process.stderr.write(lossesOf(atRisk, 'before'));
   if (isFinal) await warnOfPlacement(client, ids);
+  if (isFinal) await warnOfQuorums(client, view, ids);
   await confirm(command, `${name} leaves the cluster for ever: it cannot come back, and its id cannot be used again.`);
   return { ids, atRisk, successors: awaitedSuccessors(view, ids) };
 }

@@ -5,6 +5,7 @@ import type { PartitionMove, RebalancePlan, RebalanceProgress } from '../../clie
 import { printJson } from '../output/json.js';
 import { printTable } from '../output/table.js';
 import { clientCommand, clientOf, wantsJson } from './client-command.js';
+import { confirm, yesOption } from './confirm.js';
 
 /** The timeout for planning, which collects partition sizes from their replicas. */
 const PLAN_MS = 20_000;
@@ -37,6 +38,7 @@ export function rebalanceCommand(): Command {
     .option('--wait', 'wait until all moves are done')
     .option('--status', 'show the outstanding moves')
     .option('--cancel', 'cancel the moves that have not begun')
+    .addOption(yesOption())
     .addHelpText('after', EXAMPLES)
     .action(async (flags: Flags, command: Command) => {
       const client = clientOf(command, PLAN_MS);
@@ -51,12 +53,13 @@ export function rebalanceCommand(): Command {
 
 async function rebalance(command: Command, client: KvorumClient, flags: Flags): Promise<void> {
   const { drain, dryRun = false, keyspace, undrain, wait } = flags;
-  const plan = await client.rebalance({
-    dryRun,
+  const request = {
     ...(keyspace !== undefined && { keyspace }),
     ...(drain !== undefined && { drain: drain.split(',') }),
     ...(undrain !== undefined && { undrain: undrain.split(',') }),
-  });
+  };
+  if (!dryRun) await confirmQuorums(command, await client.rebalance({ ...request, dryRun: true }));
+  const plan = await client.rebalance({ ...request, dryRun });
   if (wantsJson(command)) printJson(plan);
   else showPlan(plan);
   if (wait !== true || dryRun) return;
@@ -64,16 +67,28 @@ async function rebalance(command: Command, client: KvorumClient, flags: Flags): 
   if (!wantsJson(command)) process.stdout.write('done\n');
 }
 
-function showPlan({ bytes, keyspaces, moves, seconds }: RebalancePlan): void {
+/** Asks before moves that lower a write quorum. */
+async function confirmQuorums(command: Command, plan: RebalancePlan): Promise<void> {
+  if (plan.lowers_quorum !== true) return;
+  printViolations(plan);
+  await confirm(command, 'These moves lower a write quorum.');
+}
+
+export function printViolations({ keyspaces }: RebalancePlan): void {
+  for (const { keyspace, violations } of keyspaces) {
+    for (const violation of violations) process.stderr.write(`${keyspace}: ${violation}\n`);
+  }
+}
+
+function showPlan(plan: RebalancePlan): void {
+  const { bytes, keyspaces, moves, seconds } = plan;
   if (moves > 0) {
     const rows = keyspaces.flatMap(({ keyspace, moves: all }) =>
       all.map((move) => [...rowOf(keyspace, move), String(move.bytes)]),
     );
     printTable(['keyspace', 'partition', 'from', 'to', 'bytes'], rows);
   }
-  for (const { keyspace, violations } of keyspaces) {
-    for (const violation of violations) process.stderr.write(`${keyspace}: ${violation}\n`);
-  }
+  if (plan.dry_run || plan.lowers_quorum !== true) printViolations(plan);
   const size = `${(bytes / 1024 / 1024).toFixed(1)} MiB, at least ${seconds} s`;
   process.stdout.write(moves === 0 ? 'nothing has to move\n' : `${moves} moves, ${size}\n`);
 }

@@ -89,7 +89,12 @@ export interface LeaderlessLimits {
 }
 
 /** A durability requirement: for every element, `count` of its `members` must hold the writes. */
-export type Requirement = readonly { readonly members: readonly ReplicaId[]; readonly count: number }[];
+export type Requirement = readonly {
+  readonly members: readonly ReplicaId[];
+  readonly count: number;
+  /** True if these acknowledgements are among those of another element, and only say where they must be. */
+  readonly isAmongOthers?: true;
+}[];
 
 export type LeaderlessEvent =
   | { readonly type: 'tick' }

@@ -22,12 +22,6 @@ export function followersIn(state: SemisyncState, placed: PlacedQuorum = state.q
   return [...state.progress.values()].filter(({ peer }) => ids.includes(peer));
 }
 
-/** Leader: the number of current followers that could acknowledge an entry now. */
-export function availableFollowers(state: SemisyncState): number {
-  const { options, tick } = state;
-  return followersIn(state).filter((each) => each.isAvailable(tick, options.maxLagTicks)).length;
-}
-
 /** Leader: all replicas that must receive the log, including a learner and a member whose removal is pending. */
 export function receivers({ commit, learner, quorums, self }: SemisyncState): ReadonlySet<ReplicaId> {
   const placed = [quorums.after(commit), ...quorums.later(commit)];

@@ -4,6 +4,7 @@ import { completeChange } from './change.js';
 import { followerCount, followersIn } from './active-members.js';
 import type { PlacedQuorum } from './messages.js';
 import { epochHeaderOf } from './epoch-header.js';
+import { countByRacks, limitByRacks } from './racks.js';
 import type { SemisyncState } from './state.js';
 
 /**
@@ -21,6 +22,7 @@ export function advanceCommit(state: SemisyncState): void {
     const config = quorums.after(reached);
     let upTo = Math.min(end, reachedBy(state, config, config.writeQuorum)) as LogIndex;
     if (upTo <= reached) break;
+    upTo = limitByRacks(state, config, reached, upTo);
     // The entry at `end` may need more acknowledgements than those before it.
     if (upTo === end && !isAcknowledged(state, end)) upTo = indexAfter(end, -1);
     reached = upTo;
@@ -70,8 +72,8 @@ export function requiredAcks(state: SemisyncState, index: LogIndex): number {
     : required;
 }
 
-/** Number of followers that hold `index` durably and are members at that index. */
+/** Number of followers that hold `index` durably and are members at that index, as the rack rule counts them. */
 export function followersWith(state: SemisyncState, index: LogIndex): number {
   const config = state.quorums.after(indexAfter(index, -1));
-  return followersIn(state, config).filter(({ match }) => match >= index).length;
+  return countByRacks(state, config, ({ match }) => match >= index);
 }

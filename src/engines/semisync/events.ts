@@ -1,3 +1,4 @@
+import type { Racks } from '../racks.js';
 import type { LogIndex, ReplicaId, Term } from '../../base/brand.js';
 import type { Prng } from '../../base/prng.js';
 import type { RecoveredLog } from '../log/recovery.js';
@@ -12,6 +13,8 @@ import type { MemberOptions } from '../log/member.js';
 export type { HardState } from '../raft/events.js';
 
 export interface SemisyncOptions extends MemberOptions {
+  /** Absent if each member is a rack of its own. */
+  readonly racks?: Racks;
   /** The founding members. Empty on a replica that is to be added, which has no data even if it was a member before. */
   readonly members: readonly ReplicaId[];
   /**

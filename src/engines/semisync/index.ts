@@ -22,12 +22,12 @@ import type {
   WriteRefusal,
 } from './events.js';
 import { onAppliedFreshness, voidFreshness } from './freshness.js';
-import { availableFollowers, followerCount, followersIn } from './active-members.js';
+import { followerCount, followersIn } from './active-members.js';
 import { checkAlways, checkInvariants, createInvariantMemory, type InvariantMemory } from './invariants.js';
 import { idsBefore, isMember } from './members.js';
 import type { PlacedQuorum, SemisyncEntry } from './messages.js';
 import { epochHeaderOf } from './epoch-header.js';
-import { propose, setQuorum, shortage } from './proposals.js';
+import { availableFollowers, propose, setQuorum, shortage } from './proposals.js';
 import { QUORUM_RULES, type QuorumRules } from './quorum.js';
 import { flushReads, hasReadsToFlush, requestRead } from './reads.js';
 import { receive } from './receive.js';

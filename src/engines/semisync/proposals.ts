@@ -1,13 +1,17 @@
 import { assert } from '../../base/assert.js';
 import type { WriteRefusal } from './events.js';
-import { availableFollowers, followerCount } from './active-members.js';
+import { followerCount, followersIn } from './active-members.js';
+import type { Progress } from './progress.js';
 import { OPEN_CHANGES_MAX, quorumPayload } from './quorum-history.js';
+import { countByRacks } from './racks.js';
 import { appendOwn } from './role.js';
 import { isWriteQuorum, type SemisyncState } from './state.js';
 
+type Proposed = 'commands' | 'quorum';
+
 /** Handles a local proposal. A batch is appended only if a write quorum is available to acknowledge it. */
 export function propose(state: SemisyncState, id: number, payload: Uint8Array): void {
-  const refused = refusal(state, payload);
+  const refused = refusal(state, payload, 'commands');
   if (refused === null) appendOwn(state, 'commands', payload);
   state.outbox.proposals.push({ id, accepted: refused === null ? appendedAt(state) : null, refused });
 }
@@ -19,17 +23,25 @@ function appendedAt({ log }: SemisyncState): {
   return { index: log.lastIndex, term: log.lastTerm };
 }
 
+/** Leader: the number of current followers that could acknowledge an entry now. Racks count for writes alone. */
+export function availableFollowers(state: SemisyncState, kind: Proposed = 'commands'): number {
+  const { options, quorums, tick } = state;
+  const isAvailable = (each: Progress): boolean => each.isAvailable(tick, options.maxLagTicks);
+  if (kind === 'quorum') return followersIn(state).filter(isAvailable).length;
+  return countByRacks(state, quorums.latest, isAvailable);
+}
+
 /** Returns a leader's refusal if fewer followers are available than the write quorum (rule Q1), or null. */
-export function shortage(state: SemisyncState): WriteRefusal | null {
+export function shortage(state: SemisyncState, kind: Proposed = 'commands'): WriteRefusal | null {
   const required = state.quorums.latest.writeQuorum;
-  const available = availableFollowers(state);
+  const available = availableFollowers(state, kind);
   return available < required ? { reason: 'not_enough_replicas', available, required } : null;
 }
 
 /** Returns the reason to refuse a batch, or null. Backpressure admits any batch while nothing is uncommitted. */
-function refusal(state: SemisyncState, payload: Uint8Array): WriteRefusal | null {
+function refusal(state: SemisyncState, payload: Uint8Array, kind: Proposed): WriteRefusal | null {
   if (state.role !== 'leader') return { reason: 'not_leader' };
-  const short = shortage(state);
+  const short = shortage(state, kind);
   if (short !== null) return short;
   const { options, uncommittedBytes } = state;
   const over = uncommittedBytes + payload.length > options.limits.uncommittedBytes;
@@ -44,7 +56,7 @@ export function setQuorum(state: SemisyncState, id: number, writeQuorum: number)
   const { options, quorums } = state;
   const before = quorums.latest.writeQuorum;
   const payload = quorumPayload(writeQuorum);
-  let refused = refusal(state, payload);
+  let refused = refusal(state, payload, 'quorum');
   if (refused?.reason !== 'not_leader') {
     const open = quorums.later(state.commit).length;
     if (!isWriteQuorum(writeQuorum, followerCount(state), options.allowAsync)) refused = { reason: 'invalid' };

@@ -17,6 +17,7 @@ import type { ControlHost } from '../groups/member-factory.js';
 import type { RaftMember } from '../groups/raft/member.js';
 import { HEALTH_GROUP, PeerHealth } from '../peer-health.js';
 import type { ReplicaOptions } from '../replica-options.js';
+import { RackBook } from './placement/racks.js';
 import { AddressBook } from './members/addresses/address-book.js';
 import { openExchange } from './members/addresses/exchange.js';
 import { AddressChangeGuard } from './members/addresses/change-guard.js';
@@ -78,6 +79,7 @@ export class ControlPlane {
   readonly transport: Transport;
   readonly cluster: Roster;
   readonly addresses: AddressBook;
+  readonly racks: RackBook;
   /** Null for a replica that exchanges no addresses. */
   readonly addressGuard: AddressChangeGuard | null;
   readonly admission: ClusterAdmission;
@@ -142,6 +144,7 @@ export class ControlPlane {
     this.#merging = mergingIn(topology);
     this.level = this.#createLevel();
     this.addresses = new AddressBook({ ...options, onChanged: () => this.#checkPeers() });
+    this.racks = new RackBook(topology);
     this.admission = this.#createAdmission();
     this.addressGuard = options.exchangesAddresses === true ? this.#createAddressGuard() : null;
     this.#heaps = new MemberHeaps(options);
@@ -363,6 +366,7 @@ export class ControlPlane {
       system,
       declared,
       floors,
+      racks: this.racks,
       clock: this.#loop.clock,
       scheduler: this.#loop.scheduler,
       leadership: this.#leadership,
@@ -409,6 +413,7 @@ export class ControlPlane {
       halts: (group, error) => repair.halt(group, error),
       onMembership: () => this.#checkPeers(),
       regions: this.addresses,
+      racks: this.racks,
       clusterMembers: () => this.cluster.ids,
       boundFoldersOf: (peer) => this.admission.foldersOf(peer),
       isVoter: () => this.cluster.ownStatus === 'voter',

@@ -29,6 +29,7 @@ import { RaftMember } from './raft/member.js';
 import { raftOptions } from './raft/options.js';
 import { PromiseRecord } from './raft/promise-record.js';
 import type { SharedReadRounds } from './raft/shared-read-rounds.js';
+import type { Racks } from '../../engines/racks.js';
 import { EngineRegions, type KnownRegions } from './regions.js';
 import type { ReplicaOptions } from '../replica-options.js';
 import { SemisyncMember } from './semisync/member.js';
@@ -76,6 +77,7 @@ export interface ControlHost {
   /** Whether this replica is a voter of the cluster. */
   isVoter(): boolean;
   readonly regions: KnownRegions;
+  readonly racks: Racks;
   smallestHeapBytes(group: GroupId): number;
   libraries(): Libraries;
   /** See Floors.of. */
@@ -262,6 +264,7 @@ export class MemberFactory {
       semisync: {
         ...semisyncOptions(topology, config, prng.fork(group), engineLimits),
         regions: this.#regions,
+        racks: this.#host.racks,
         hasTermIds: !topology.memory,
       },
       pacer: this.#shares(config) ? this.#pacer : undefined,
@@ -332,6 +335,7 @@ export class MemberFactory {
         isJoining: () => !this.#host.isVoter(),
       },
       regionOf: (member) => this.#regions.of(member),
+      racks: this.#host.racks,
       mayLackWrites: () => this.#host.mayLackWrites(group),
       onJoinsLate: () => this.#host.onJoinsLate(group),
       merges: () => this.#host.merges(config.name),

@@ -14,6 +14,7 @@ import {
 } from '../../engines/messages.js';
 import type { Envelope, Transport } from '../../transport/transport.js';
 import type { Accounts } from '../accounts/accounts.js';
+import type { Racks } from '../../engines/racks.js';
 import type { AddressBook } from '../control/members/addresses/address-book.js';
 import type { AddressChangeGuard } from '../control/members/addresses/change-guard.js';
 import type { ClusterAdmission } from '../control/admission/admission.js';
@@ -69,6 +70,7 @@ export class Replica implements ReplicaView {
   /** The cluster's membership. */
   readonly cluster: Roster;
   readonly addresses: AddressBook;
+  readonly racks: Racks;
   /** Null for a replica that exchanges no addresses. */
   readonly moveGuard: AddressChangeGuard | null;
   readonly accounts: Accounts;
@@ -135,6 +137,7 @@ export class Replica implements ReplicaView {
     const options = (this.#options = { ...given, transport: control.transport });
     this.cluster = control.cluster;
     this.addresses = control.addresses;
+    this.racks = control.racks;
     this.moveGuard = control.addressGuard;
     this.accounts = control.accounts;
     this.departure = control.departure;

@@ -192,6 +192,7 @@ export class ReplicaKeyspaces {
     group.isRoutingWrites = (keyspace) => this.table.isRoutingWrites(keyspace);
     group.onCaughtUp = () => {
       control.databases.tick();
+      control.writeQuorums.tick();
       control.bounds.onCaughtUp();
     };
     group.onLeading = () => {

@@ -1,5 +1,6 @@
 import type { GroupId, ReplicaId } from '../../base/brand.js';
 import type { KvorumError } from '../../base/errors/error.js';
+import type { Racks } from '../../engines/racks.js';
 import type { AddressBook } from '../control/members/addresses/address-book.js';
 import type { Roster } from '../control/members/roster.js';
 import type { ClusterAdmission } from '../control/admission/admission.js';
@@ -27,6 +28,7 @@ export interface ReplicaView {
   readonly members: ReadonlyMap<GroupId, AnyMember>;
   readonly cluster: Roster;
   readonly addresses: Pick<AddressBook, 'of' | 'regionOf'>;
+  readonly racks: Racks;
   readonly departure: Pick<Departure, 'isFenced'>;
   readonly level: ClusterLevelView;
   /** The smallest old-space limit among the members of the cluster; Infinity if none is known. */

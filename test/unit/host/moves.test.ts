@@ -123,10 +123,13 @@ t.test('a drain names what becomes of a write quorum, which returns with the cop
   const waiting = 'a write quorum above 1 holds the moves up: kvorum quorum 1 --keyspace';
   t.strictSame(Object.fromEntries(plan.keyspaces.map(({ keyspace, violations }) => [keyspace, violations])), {
     default: [
-      'one copy of each partition stays, so the write quorum becomes 0: acknowledged writes are on one disk',
+      'the write quorum falls: an acknowledged write may be held by only 1 replica, instead of 2',
       `${waiting} default`,
     ],
-    wide: [`${waiting} wide`],
+    wide: [
+      'the write quorum falls: an acknowledged write may be held by only 2 replicas, instead of 3',
+      `${waiting} wide`,
+    ],
   });
   await quorumIs('default', 0);
   await until('a lower write quorum', () => client.setWriteQuorum(1, 'wide').catch(() => null));

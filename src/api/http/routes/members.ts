@@ -115,6 +115,7 @@ const MEMBER = part.record({
   id: part.TEXT,
   role: { ...ROLE, description: 'Its highest role in any keyspace' },
   region: part.MAYBE_TEXT,
+  rack: part.maybe({ ...part.TEXT, description: 'Its rack, after `<region>/` if it has a region' }),
   peer: part.MAYBE_TEXT,
   http: part.MAYBE_TEXT,
   redis: part.MAYBE_TEXT,
@@ -307,8 +308,9 @@ export const MEMBER_ROUTES: readonly RouteSpec[] = [
     tag: 'admin',
     summary: 'Admit an empty data directory under the name of a member',
     description:
-      'Needed only if the directory is at another address, and its topology has the addresses of no majority of the members. ' +
-      'The warning `peer_not_admitted` names it. With `repair.auto`, it then replaces the directory of the member. ' +
+      'Needed if the member holds an `lww` or `causal` keyspace that acknowledges writes on one replica, which are then given up, or if the ' +
+      'directory is at another address, and its topology has the addresses of no majority of the members. ' +
+      'The warning `replica_empty` or `peer_not_admitted` names it. With `repair.auto`, it then replaces the directory of the member. ' +
       'The admission is recorded whether or not the directory waits, and changes nothing while the member is connected.',
     fields: {
       id: ID_IN_PATH,

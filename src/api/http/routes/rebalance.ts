@@ -41,9 +41,6 @@ function moveJson({ from, partition, to }: Move): Record<string, unknown> {
   return { partition, from, to };
 }
 
-const LAST_COPY =
-  'one copy of each partition stays, so the write quorum becomes 0: acknowledged writes are on one disk';
-
 function violationText(violation: Violation): string {
   const where = violation.region === null ? '' : ` in region ${violation.region}`;
   if (violation.rule === 'copies') return `${violation.placed} copies${where} instead of ${violation.required}`;
@@ -57,8 +54,7 @@ function quorumTexts(router: Router, { keyspace: name, load, moves }: KeyspacePl
   if (keyspace?.can.writeQuorum !== true || moves.every(({ to }) => to !== null)) return [];
   const copies = [...load.values()].reduce((sum, held) => sum + held, 0) / (keyspace.partitions?.groups.length ?? 1);
   const highest = Math.max(1, copies - 1); // The last follower acknowledges its own removal.
-  const waiting = `a write quorum above ${highest} holds the moves up: kvorum quorum ${highest} --keyspace ${name}`;
-  return copies > 1 ? [waiting] : [LAST_COPY, waiting];
+  return [`a write quorum above ${highest} holds the moves up: kvorum quorum ${highest} --keyspace ${name}`];
 }
 
 function planJson(
@@ -72,11 +68,16 @@ function planJson(
     bytes,
     seconds: Math.ceil(seconds),
     drained,
+    lowers_quorum: keyspaces.some(({ lowered }) => lowered !== null),
     keyspaces: keyspaces.map((plan) => ({
       keyspace: plan.keyspace,
       moves: plan.moves.map((move) => ({ ...moveJson(move), bytes: move.bytes })),
       load: Object.fromEntries(plan.load),
-      violations: [...plan.violations.map(violationText), ...quorumTexts(router, plan)],
+      violations: [
+        ...plan.violations.map(violationText),
+        ...(plan.lowered === null ? [] : [plan.lowered]),
+        ...quorumTexts(router, plan),
+      ],
     })),
   };
 }
@@ -107,6 +108,10 @@ const PLAN = part.json('The moves, which are done one after the other from now o
   bytes: { ...part.COUNT, description: 'To be sent, by the sizes of the last checkpoints' },
   seconds: { ...part.COUNT, description: 'The minimum duration' },
   drained: { ...IDS, description: 'Replicas that are to hold nothing' },
+  lowers_quorum: {
+    ...part.FLAG,
+    description: 'The moves leave acknowledged writes in fewer racks; `violations` says where',
+  },
   keyspaces: part.list(
     part.record({
       keyspace: part.TEXT,

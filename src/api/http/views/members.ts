@@ -81,10 +81,12 @@ function memberDocument(router: Router, id: ReplicaId): Record<string, unknown> 
   const infos = withLeader(router).flatMap((keyspace) => infoIn(keyspace, id) ?? []);
   const replica = router.replicas.find((candidate) => candidate.id === id);
   const link = router.links().find(({ peer }) => peer === id);
+  const rack = router.racks?.of(id) ?? null;
   return {
     id,
     role: ROLES.find((role) => keyspaces.some((there) => there.role === role)) ?? 'removed',
     region: replica?.region ?? null,
+    ...(rack !== null && { rack }),
     // The address that the link dials, which may be newer than the topology.
     peer: replica === undefined ? null : (link?.address ?? replica.peer),
     http: replica?.http ?? null,

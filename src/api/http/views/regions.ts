@@ -1,9 +1,10 @@
 import type { ReplicaId } from '../../../base/brand.js';
 import { hasLeader } from '../../../base/engines.js';
 import { followersOf, type EngineStatus } from '../../../engines/engine.js';
-import { isMet, majority, requirementOf } from '../../../replica/groups/common/levels.js';
+import { isMet, majority, requirementOf, type Use } from '../../../replica/groups/common/levels.js';
 import { LEVELS, type Keyspace, type Router } from '../../../replica/router.js';
 import { leaderlessControlOf, membershipsOf, statusOf } from '../../../replica/routing/keyspace-admin.js';
+import { shortageOf } from './semisync.js';
 
 /** The values of `?consistency=` that can be served now. */
 interface AvailableLevels {
@@ -46,16 +47,19 @@ function levelsOfGroup(router: Router, group: Keyspace): AvailableLevels {
   const others = othersAlive(router, group, engine);
   const alive = members.filter((member) => member === router.self || others.includes(member));
   const regionOf = (id: ReplicaId): string | null => regionIn(router, id);
-  const scope = { self: router.self, members, regionOf };
+  const scope = { self: router.self, members, regionOf, racks: router.racks };
   // A remote partition is unavailable if none of its members is alive.
   if (alive.length === 0) return { reads: [], writes: [] };
-  const answered = (name: string): boolean => {
+  const answered = (name: string, use: Use): boolean => {
     const level = LEVELS.find((each) => each === name) ?? 'one';
-    return isMet(requirementOf(level, scope), (member) => alive.includes(member));
+    return isMet(requirementOf(level, scope, use), (member) => alive.includes(member));
   };
   if (!group.can.order) {
-    const names = NAMES.filter((name) => name !== 'strong' && answered(name));
-    return { writes: names, reads: names.filter((name) => !name.startsWith('bounded') || answered('all')) };
+    const names = NAMES.filter((name) => name !== 'strong');
+    return {
+      writes: names.filter((name) => answered(name, 'write')),
+      reads: names.filter((name) => answered(name.startsWith('bounded') ? 'all' : name, 'read')),
+    };
   }
   const leader = group.leader();
   // The leader of a remote partition is unknown until it has answered, so one is assumed.
@@ -63,7 +67,10 @@ function levelsOfGroup(router: Router, group: Keyspace): AvailableLevels {
   const { read, write } = neededWithLeader(group, engine, members);
   return {
     reads: NAMES.filter((name) => HERE.has(name) || (isLed && alive.length >= read)),
-    writes: isLed && alive.length >= write ? NAMES.filter(answered) : [],
+    writes:
+      isLed && alive.length >= write && shortageOf(router, group) === null
+        ? NAMES.filter((name) => answered(name, 'write'))
+        : [],
   };
 }
 

@@ -1,3 +1,4 @@
+import { byRack } from '../../../engines/racks.js';
 import { assert } from '../../../base/assert.js';
 import type { ReplicaId } from '../../../base/brand.js';
 import { parseDatabaseName } from '../../../base/databases.js';
@@ -78,7 +79,7 @@ export const GROUP_WITH_QUORUM_QUERY = converted(queryText('keyspace', NAMED), g
 
 /** A group that cannot reach its write quorum, and so can change neither its data, its members nor that quorum. */
 export interface QuorumShortage {
-  /** The number of connected followers. */
+  /** The number of connected followers, or of their racks if these are too few. */
   readonly reachable: number;
   readonly writeQuorum: number;
 }
@@ -93,7 +94,12 @@ export function shortageOf(router: Router, keyspace: Keyspace): QuorumShortage |
     const { voters } = membershipsOf(group).committed.membership;
     // The entry that adds a first follower raises the write quorum before it is committed.
     const writeQuorum = Math.min(semisyncView(group)?.engine.writeQuorum ?? 0, voters.length - 1);
-    const reachable = voters.filter((id) => connected.has(id)).length - 1;
+    const others = voters.filter((id) => id !== router.self);
+    const racks = byRack(voters, router.racks ?? { of: () => null });
+    const reached = racks.filter((rack) => rack.some((id) => connected.has(id))).length - 1;
+    // While a needed rack is out of reach, only the other racks can make up a lower write quorum.
+    const reachable =
+      reached < Math.min(writeQuorum, racks.length - 1) ? reached : others.filter((id) => connected.has(id)).length;
     if (voters.includes(router.self) && reachable < writeQuorum) return { reachable, writeQuorum };
   }
   return null;

@@ -10,6 +10,7 @@ import { claimsFor, firstFree, numbersOf, type Claims } from './database-numbers
 import type { KeptNumbers } from './kept-numbers.js';
 import { submitTo } from '../metadata/record-store.js';
 import { revisionOfRecord } from '../metadata/records.js';
+import type { WriteQuorums } from './write-quorums.js';
 import type { SystemGroup } from '../metadata/system-group.js';
 import type { Accounts } from '../../accounts/accounts.js';
 import { withBound } from '../../accounts/alterations.js';
@@ -23,6 +24,7 @@ export interface DatabasesOptions {
   };
   readonly group: SystemGroup;
   keyspace(name: string): Keyspace | undefined;
+  readonly writeQuorums: Pick<WriteQuorums, 'of'>;
   /** Catches up with the cluster metadata by a linearizable read. */
   catchUp(): Promise<void>;
   until(condition: () => boolean): Promise<void>;
@@ -149,15 +151,12 @@ export class Databases implements DatabaseControl {
       database,
     };
     if (config.engine !== 'semisync') return config;
-    const keyspace = this.#options.keyspace(like.name);
-    const statuses = (keyspace?.partitions?.groups ?? [keyspace]).map((each) => each?.admin?.status().engine);
-    const quorums = statuses.flatMap((status) => (status?.engine === 'semisync' ? status.writeQuorum : []));
     // A recovered keyspace has write quorum 0 until it gets a follower, and a group with followers rejects that value.
     const least = config.allowAsync ? 0 : 1;
     return {
       ...config,
-      leader: keyspace?.leader()?.id ?? replica.self,
-      writeQuorum: quorums.length === 0 ? config.writeQuorum : Math.max(least, ...quorums),
+      leader: this.#options.keyspace(like.name)?.leader()?.id ?? replica.self,
+      writeQuorum: Math.max(least, this.#options.writeQuorums.of({ ...config, name: like.name })),
     };
   }
 }

@@ -21,6 +21,8 @@ import { Databases, type DatabasesOptions } from './databases.js';
 import { StoredSettings } from './stored-settings.js';
 import { conflictsChange, withoutConflicts } from './conflicts-change.js';
 import { claim } from './database-numbers.js';
+import type { Racks } from '../../../engines/racks.js';
+import { WriteQuorums } from './write-quorums.js';
 import { candidatesOf, firstPlacement, withRunningLeader } from '../placement/first-placement.js';
 import { admitGroups } from '../placement/heap-room.js';
 import {
@@ -64,6 +66,7 @@ export interface RuntimeKeyspacesOptions {
     readonly self: ReplicaId;
     readonly cluster: Pick<Roster, 'committed' | 'ids' | 'voting'>;
     readonly level: ClusterLevelView;
+    readonly racks: Racks;
     readonly smallestHeapBytes: number;
     readonly accounts: Accounts;
     readonly numbers: DatabasesOptions['replica']['numbers'];
@@ -88,6 +91,7 @@ export interface RuntimeKeyspacesOptions {
 export class RuntimeKeyspaces implements SystemControl {
   readonly members: MemberRequests;
   readonly databases: Databases;
+  readonly writeQuorums: WriteQuorums;
   readonly settings: StoredSettings;
   readonly bounds: BoundControl;
   readonly placement: PlacementControl;
@@ -116,10 +120,11 @@ export class RuntimeKeyspaces implements SystemControl {
       until: this.#until.bind(this),
       catchUp: () => this.#catchUp(),
     });
-    this.databases = new Databases({ ...options, until, create, catchUp: () => this.#catchUp() });
+    const writeQuorums = (this.writeQuorums = new WriteQuorums(options));
+    this.databases = new Databases({ ...options, writeQuorums, until, create, catchUp: () => this.#catchUp() });
     this.settings = new StoredSettings({ ...options, member: options.group.member });
     this.bounds = new BoundControl({ ...options, settings: this.settings, submit });
-    this.placement = new PlacementControl({ ...options, clock: this.#clock, submit, until });
+    this.placement = new PlacementControl({ ...options, writeQuorums, clock: this.#clock, submit, until });
     this.recovery = new RecoveryControl({
       ...options,
       submit,

@@ -28,7 +28,7 @@ import { hasArchive, readDrops, readHurry } from './archive-notes.js';
 import { AppliedLibraries } from '../catalog/library-records.js';
 import { MoveDriver } from '../placement/move-driver.js';
 import { PartitionRecovery, type LostCopies } from '../placement/partition-recovery.js';
-import { rackStatement, readRack } from '../placement/racks.js';
+import { rackStatement, readRack, type RackBook } from '../placement/racks.js';
 import { Rebalancer } from '../placement/rebalancer.js';
 import { RecordStore, submitTo } from './record-store.js';
 import {
@@ -68,6 +68,7 @@ export interface SystemGroupOptions extends Pick<SplitterOptions, 'isLost' | 'on
   readonly system: RaftMember;
   readonly declared: Pick<DeclaredGroups, 'adopted' | 'check' | 'follow' | 'isUnrecorded'>;
   readonly floors: Floors;
+  readonly racks: RackBook;
   readonly self: ReplicaId;
   /** This replica's members; the system group adds and removes entries. */
   readonly members: Map<GroupId, AnyMember>;
@@ -283,6 +284,14 @@ export class SystemGroup {
     return readRack(this.member.reader, replica);
   }
 
+  /** Learners are included, because a promotion changes no revision. */
+  #followRacks(): void {
+    const { racks, topology } = this.#options;
+    const { membership } = this.member.memberships.latest;
+    const voters = membership.members.map(({ id }) => id);
+    racks.follow(candidatesOf({ ...membership, voters }, topology, [], this));
+  }
+
   /** Records this replica's rack, once per run. A failure is retried at the next tick. */
   #stateRack(): void {
     const { self, topology } = this.#options;
@@ -430,6 +439,7 @@ export class SystemGroup {
     const configs = [...this.#records.map(({ config }) => config), ...declared.adopted.values()];
     this.merging = new Set(configs.flatMap((config) => (isMerging(config) ? config.name : [])));
     if (this.reconciler.follow()) this.#options.onIntents();
+    this.#followRacks();
     this.claims = readClaims(this.member.reader);
     this.floors.follow();
     this.drops = readDrops(this.member.reader);

@@ -68,7 +68,7 @@ export function firstPlacement(
     const where = region === null ? 'the cluster has' : `region ${region} has`;
     throw new KvorumError('bad_request', `Each partition needs ${required} replicas, and ${where} ${placed}`);
   }
-  // Copies that share a rack or region only because replicas are down move apart when those replicas return.
+  // Copies that share a region only because replicas are down move apart when those replicas return.
   const target = chosen === candidates ? assignment : plan({ ...request, current: assignment }).assignment;
   const placed = { assignment, ...(spreadOf(target, candidates) > spreadOf(assignment, candidates) && { target }) };
   if (engine === 'lww' || engine === 'causal') return placed;
@@ -84,7 +84,7 @@ export function firstPlacement(
   return { ...placed, leaders };
 }
 
-/** Leaves out the replicas that are down, except those that the number of copies needs. */
+/** Leaves out the replicas that are down, except those that the number of copies needs, each in a rack of its own. */
 function withoutAbsent(
   candidates: readonly Candidate[],
   { copies, perRegion }: PlacementConfig,
@@ -93,17 +93,23 @@ function withoutAbsent(
   let chosen = candidates;
   for (const absent of candidates.filter(({ id }) => !isUp(id))) {
     const others = chosen.filter((each) => each !== absent);
-    if (others.filter(({ region }) => !perRegion || region === absent.region).length >= copies) chosen = others;
+    const [before, after] = [chosen, others].map((each) =>
+      each.filter(({ region }) => !perRegion || region === absent.region),
+    ) as [Candidate[], Candidate[]];
+    if (after.length >= copies && racksIn(after) >= Math.min(copies, racksIn(before))) chosen = others;
   }
   return chosen;
+}
+
+function racksIn(replicas: readonly Candidate[]): number {
+  return new Set(replicas.map(({ id, rack, region }) => (rack === null ? id : `${region}/${rack}`))).size;
 }
 
 /** The number of regions and racks that hold a partition, summed over all partitions. */
 function spreadOf(assignment: Assignment, candidates: readonly Candidate[]): number {
   return assignment.reduce((sum, ids) => {
     const holders = candidates.filter(({ id }) => ids.includes(id));
-    const racks = new Set(holders.map(({ id, rack, region }) => (rack === null ? id : `${region}/${rack}`)));
-    return sum + racks.size + new Set(holders.map(({ region }) => region)).size;
+    return sum + racksIn(holders) + new Set(holders.map(({ region }) => region)).size;
   }, 0);
 }
 

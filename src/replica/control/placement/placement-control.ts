@@ -1,10 +1,12 @@
 import type { ReplicaId } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
+import { hasLeader } from '../../../base/engines.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { movesBetween } from '../../../cluster/planner/moves.js';
 import { estimate } from '../../../cluster/planner/schedule.js';
 import type { Candidate, Move, Plan } from '../../../cluster/planner/types.js';
 import type { Topology } from '../../../config/topology.js';
+import type { Racks } from '../../../engines/racks.js';
 import type { CommandResult, Operation } from '../../../kv/types.js';
 import { ENGINE_CAPABILITIES } from '../../capabilities.js';
 import type { Keyspace } from '../../router.js';
@@ -22,6 +24,8 @@ import { downtimeAnnounced, downtimeEnded } from './absences.js';
 import { candidatesOf, planOf, shortageOf } from './first-placement.js';
 import { assignmentAfter, retargeted } from './moves.js';
 import { drainedList, replacement, type KeyspaceRecord, type PlacedRecord } from '../metadata/records.js';
+import { loweredQuorum } from './lowered-quorums.js';
+import type { WriteQuorums } from '../catalog/write-quorums.js';
 import type { SystemGroup } from '../metadata/system-group.js';
 import { departing } from '../members/intents.js';
 
@@ -30,10 +34,11 @@ const ATTEMPTS_MAX = 64;
 
 export interface PlacementControlOptions {
   readonly topology: Topology;
-  readonly replica: { readonly cluster: Pick<Roster, 'committed'> };
+  readonly replica: { readonly cluster: Pick<Roster, 'committed'>; readonly racks: Racks };
   readonly group: SystemGroup;
   readonly clock: Pick<Clock, 'wallMs'>;
   keyspace(name: string): Keyspace | undefined;
+  readonly writeQuorums: Pick<WriteQuorums, 'of'>;
   /** Submits a change of the cluster metadata to the system group. */
   submit(operations: readonly Operation[]): Promise<CommandResult>;
   /** Waits for the condition, with a timeout. */
@@ -102,11 +107,20 @@ export class PlacementControl implements Control {
       const sizes = await this.#sizesOf(record, made.moves);
       const estimated = estimate(made.moves, sizes, this.#options.topology.network.moveRateBytes);
       const moves = made.moves.map((move, at) => ({ ...move, bytes: estimated.bytes[at] ?? 0 }));
-      keyspaces.push({ keyspace: record.config.name, moves, violations: made.violations, load: made.load });
+      const { load, violations } = made;
+      keyspaces.push({ keyspace: record.config.name, moves, violations, load, lowered: this.#lowered(record, made) });
       bytes += estimated.totalBytes;
       seconds += estimated.seconds;
     }
     return { drained, keyspaces, bytes, seconds };
+  }
+
+  #lowered({ assignment = [], config }: PlacedRecord, plan: Plan): string | null {
+    if (!hasLeader(config)) return null;
+    const writeQuorum = config.engine === 'semisync' ? this.#options.writeQuorums.of(config) : null;
+    const { racks } = this.#options.replica;
+    const texts = plan.assignment.map((after, at) => loweredQuorum(assignment[at] ?? [], after, writeQuorum, racks));
+    return texts.find((text) => text !== null) ?? null;
   }
 
   /** Fetches the sizes in bytes of the partitions that move, indexed by partition; the others are 0. */

@@ -2,6 +2,7 @@ import type { ReplicaId } from '../../../base/brand.js';
 import { unreachable } from '../../../base/assert.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { Requirement } from '../../../engines/leaderless/events.js';
+import { majorityRack, type Racks } from '../../../engines/racks.js';
 import type { Acknowledged, Level } from '../../router.js';
 
 /** The members of a group and their regions. Members without a region form a region of their own. */
@@ -10,15 +11,32 @@ export interface GroupScope {
   readonly self: ReplicaId;
   readonly members: readonly ReplicaId[];
   readonly regionOf: (member: ReplicaId) => string | null;
+  readonly racks?: Racks | undefined;
 }
+
+export type Use = 'read' | 'write';
 
 /** True for the consistency levels at which the local replica suffices in a leaderless keyspace. */
 export function isLocal(level: Level): boolean {
   return level === 'one' || level === 'session' || level === 'local_one';
 }
 
-/** The acknowledgements that a consistency level requires, counting this member. Empty if no other member is needed. */
-export function requirementOf(level: Level, scope: GroupScope): Requirement {
+/**
+ * The acknowledgements that a consistency level requires, counting this member. Empty if no other member is needed. Where one
+ * rack holds a majority, a write also needs a member of another rack.
+ */
+export function requirementOf(level: Level, scope: GroupScope, use: Use): Requirement {
+  const { racks } = scope;
+  const need = countsOf(level, scope);
+  if (use === 'read' || racks?.areShared !== true) return need;
+  return need.flatMap((part): Requirement => {
+    const crowded = part.count > 1 ? majorityRack(part.members, racks) : null;
+    if (crowded === null || crowded.length < part.count) return [part];
+    return [part, { members: part.members.filter((id) => !crowded.includes(id)), count: 1, isAmongOthers: true }];
+  });
+}
+
+function countsOf(level: Level, scope: GroupScope): Requirement {
   const { members } = scope;
   switch (level) {
     case 'session':
@@ -68,11 +86,13 @@ function regionsOf(scope: GroupScope): ReplicaId[][] {
 export function countOf(need: Requirement, has: (member: ReplicaId) => boolean): { have: number; required: number } {
   let have = 0;
   let required = 0;
-  for (const { members, count } of need) {
-    have += Math.min(count, members.filter(has).length);
-    required += count;
+  let misplaced = 0;
+  for (const { members, count, isAmongOthers } of need) {
+    const found = Math.min(count, members.filter(has).length);
+    if (isAmongOthers) misplaced += count - found;
+    else [have, required] = [have + found, required + count];
   }
-  return { have, required };
+  return { have: Math.min(have, required - misplaced), required };
 }
 
 export function isMet(need: Requirement, has: (member: ReplicaId) => boolean): boolean {
@@ -87,7 +107,8 @@ export function shortageOf(level: Level, need: Requirement, alive: readonly Repl
   const isAlive = (member: ReplicaId): boolean => alive.includes(member);
   if (isMet(need, isAlive)) return null;
   const { have, required } = countOf(need, isAlive);
-  const detail = `Level ${level} needs ${required} replicas, and ${have} of them are alive`;
+  const where = need.some(({ isAmongOthers }) => isAmongOthers) ? ' in different racks' : '';
+  const detail = `Level ${level} needs ${required} replicas${where}, and ${have} of them are alive`;
   return new KvorumError('not_enough_replicas', detail, { extra: { alive: have, required } });
 }
 
@@ -126,26 +147,28 @@ export function regionCounts(regions: Acknowledged['regions']): Readonly<Record<
 export class MeetableLevels {
   readonly #scope: () => GroupScope;
   readonly #alive: () => readonly ReplicaId[];
-  readonly #known = new Map<Level, boolean>();
+  readonly #known = { read: new Map<Level, boolean>(), write: new Map<Level, boolean>() };
 
   constructor(scope: () => GroupScope, alive: () => readonly ReplicaId[]) {
     this.#scope = scope;
     this.#alive = alive;
   }
 
-  has(level: Level): boolean {
+  has(level: Level, use: Use): boolean {
     if (isLocal(level)) return true;
-    const known = this.#known.get(level);
+    const known = this.#known[use].get(level);
     if (known !== undefined) return known;
     const alive = this.#alive();
-    const has = isMet(requirementOf(level, this.#scope()), (member) => alive.includes(member));
-    this.#known.set(level, has);
+    const has = isMet(requirementOf(level, this.#scope(), use), (member) => alive.includes(member));
+    this.#known[use].set(level, has);
     return has;
   }
 
   /** Drops the cache after the membership or the set of live members has changed. */
   clear(): void {
-    if (this.#known.size > 0) this.#known.clear(); // Clearing a Map allocates, and this runs at every tick.
+    // Clearing a Map allocates, and this runs at every tick.
+    if (this.#known.read.size > 0) this.#known.read.clear();
+    if (this.#known.write.size > 0) this.#known.write.clear();
   }
 }
 

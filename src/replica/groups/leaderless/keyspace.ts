@@ -26,7 +26,7 @@ import type {
 import { answerRead } from '../common/reads.js';
 import { isStillAllowed } from '../common/session-waits.js';
 import { LEVELS } from '../../router.js';
-import { acknowledgedBy, isLocal, requirementOf, shortageOf } from '../common/levels.js';
+import { acknowledgedBy, countOf, isLocal, requirementOf, shortageOf, type Use } from '../common/levels.js';
 import type { LeaderlessMember } from './member.js';
 import { SplitDeletes } from './split-deletes.js';
 import type { GroupDisks } from '../../disks/group-disks.js';
@@ -105,7 +105,7 @@ export class LeaderlessKeyspace extends GroupKeyspace {
     this.checkSizes(key, value);
     const level = options?.level ?? this.#options.writes;
     const refusal =
-      this.refusal() ?? this.#rewindRefusal(options) ?? this.admitPut(key, value) ?? this.#shortage(level);
+      this.refusal() ?? this.#rewindRefusal(options) ?? this.admitPut(key, value) ?? this.#shortage(level, 'write');
     if (refusal !== null) return waiter.onError(token, refusal);
     if (options?.reportsCreation === true || options?.askedAt !== undefined) {
       const damage = this.#damageAt([nameOf(key)]);
@@ -143,7 +143,7 @@ export class LeaderlessKeyspace extends GroupKeyspace {
       this.#rewindRefusal(options) ??
       (deletes === null ? this.#unsupported(command) : null) ??
       this.admit(command) ??
-      this.#shortage(level);
+      this.#shortage(level, 'write');
     if (refusal !== null) return waiter.onError(token, refusal);
     const damage = this.#damageAt(command.operations.flatMap((each) => ('key' in each ? each.key : [])));
     if (damage !== null) return this.#divert(command, damage, waiter, token, { ...options, level });
@@ -183,7 +183,7 @@ export class LeaderlessKeyspace extends GroupKeyspace {
     const report = (dot: Dot | undefined): void => {
       if (dot === undefined) return; // Nothing was written.
       const { core, scope } = this.#member;
-      const required = requirementOf(level, scope).reduce((sum, { count }) => sum + count, 0);
+      const required = countOf(requirementOf(level, scope, 'write'), () => true).required;
       onAcknowledged?.(acknowledgedBy(core.coverage([dot]), Math.max(1, required), scope.regionOf));
     };
     return {
@@ -244,7 +244,7 @@ export class LeaderlessKeyspace extends GroupKeyspace {
     const { conflicts } = this.leaderless;
     const putDependsOnState = conflicts === 'merge' || (conflicts === 'siblings' && options?.replacesAll === true);
     if (operations[0]?.op === 'put' && !putDependsOnState) return 'one';
-    return this.#member.canMeet(reads) ? reads : level;
+    return this.#member.canMeet(reads, 'read') ? reads : level;
   }
 
   /** Returns the error of a damaged block, in which case the write is neither made nor answered. */
@@ -340,17 +340,17 @@ export class LeaderlessKeyspace extends GroupKeyspace {
       const detail = `At level ${level} the keys of one read have at most ${LIMITS.probeBytes} bytes`;
       return waiter.onError(token, new KvorumError('request_too_large', detail));
     }
-    const shortage = this.#shortage(level);
+    const shortage = this.#shortage(level, 'read');
     if (shortage !== null) return waiter.onError(token, shortage);
     this.#whenSeen(options, () => this.#member.reads.read(level, probed, waiter, token), waiter, token);
   }
 
   /** A read without keys cannot compare versions, so it fetches all writes of as many members as its level names. */
   #readAll(level: Level, waiter: ReadWaiter, token: number, options: ReadOptions | undefined): void {
-    const shortage = this.#shortage(level);
+    const shortage = this.#shortage(level, 'read');
     if (shortage !== null) return waiter.onError(token, shortage);
     const member = this.#member;
-    const read = (): void => member.bounded.readAfter(requirementOf(level, member.scope), waiter, token);
+    const read = (): void => member.bounded.readAfter(requirementOf(level, member.scope, 'read'), waiter, token);
     this.#whenSeen(options, read, waiter, token);
   }
 
@@ -377,15 +377,15 @@ export class LeaderlessKeyspace extends GroupKeyspace {
   }
 
   /** The error that refuses a request up front if too few members are alive for its level (rule Q1); else null. */
-  #shortage(level: Level): KvorumError | null {
-    if (this.#member.canMeet(level)) return null;
-    return shortageOf(level, requirementOf(level, this.#member.scope), this.#member.core.aliveMembers());
+  #shortage(level: Level, use: Use): KvorumError | null {
+    if (this.#member.canMeet(level, use)) return null;
+    return shortageOf(level, requirementOf(level, this.#member.scope, use), this.#member.core.aliveMembers());
   }
 
   /** The error for reads or writes at the default levels if too few members are alive; else null. */
   get defaultShortage(): KvorumError | null {
     const reads = this.defaultConsistency;
-    return this.#shortage(this.#options.writes) ?? (isLevel(reads) ? this.#shortage(reads) : null);
+    return this.#shortage(this.#options.writes, 'write') ?? (isLevel(reads) ? this.#shortage(reads, 'read') : null);
   }
 
   async copy(): Promise<StateCopy> {

@@ -36,7 +36,7 @@ import { batchBytes } from './full-sync-join.js';
 import { DeltaReader } from './delta-reader.js';
 import { Digests } from './digests.js';
 import { ReplicationWaits } from './replication-waits.js';
-import { MeetableLevels, requirementOf, type GroupScope } from '../common/levels.js';
+import { MeetableLevels, requirementOf, type GroupScope, type Use } from '../common/levels.js';
 import type { TransferRoom } from '../common/transfer-room.js';
 import { QuorumReads } from './quorum-reads.js';
 import { mergeQueueOptions, type LeaderlessMemberOptions, type LeaderlessRenewal } from './options.js';
@@ -157,7 +157,7 @@ export class LeaderlessMember implements GroupMember {
       step,
       wake,
     };
-    const requirement = (level: Level): Requirement => requirementOf(level, this.scope);
+    const requirement = (level: Level, use: Use): Requirement => requirementOf(level, this.scope, use);
     const send = (message: LeaderlessMessage | ClockMessage): void => options.send(message);
     const vector = (): DottedKv['vector'] => kv.vector;
     this.writes = this.#createWritePath({ requirement, ...shared });
@@ -243,7 +243,7 @@ export class LeaderlessMember implements GroupMember {
       read,
       isStalled: () => this.#transfers.isStalled,
       fetch: (level, keys, waiter) => this.reads.fetch(level, keys, waiter),
-      canMeet: (level) => this.canMeet(level),
+      canMeet: (level) => this.canMeet(level, 'read'),
       holders: (dot) => core.coverage([dot]),
       nowMs: () => options.time.nowMs(),
       merges: () => this.merges,
@@ -294,10 +294,10 @@ export class LeaderlessMember implements GroupMember {
   }
 
   get scope(): GroupScope {
-    const { self, regionOf } = this.#options;
+    const { self, regionOf, racks } = this.#options;
     const { members } = this.#core;
-    if (this.#stranded.length === 0) return { self, members, regionOf };
-    return { self, members: members.filter((id) => !this.#stranded.includes(id)), regionOf };
+    if (this.#stranded.length === 0) return { self, members, regionOf, racks };
+    return { self, members: members.filter((id) => !this.#stranded.includes(id)), regionOf, racks };
   }
 
   /** See LeaderlessMemberOptions. */
@@ -347,8 +347,8 @@ export class LeaderlessMember implements GroupMember {
   }
 
   /** Whether enough members are alive for `level`. */
-  canMeet(level: Level): boolean {
-    return this.#meetable.has(level);
+  canMeet(level: Level, use: Use): boolean {
+    return this.#meetable.has(level, use);
   }
 
   step(event: LeaderlessEvent): void {

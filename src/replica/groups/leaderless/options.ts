@@ -1,3 +1,4 @@
+import type { Racks } from '../../../engines/racks.js';
 import type { ReplicaId } from '../../../base/brand.js';
 import { LIMITS } from '../../../base/limits.js';
 import type { Prng } from '../../../base/prng.js';
@@ -43,6 +44,7 @@ export interface LeaderlessMemberOptions extends MemberOptions {
     'tickMs' | 'gossipTicks' | 'startGraceTicks' | 'volatile' | 'prng' | 'limits' | 'regions' | 'isJoining'
   >;
   readonly regionOf: (member: ReplicaId) => string | null;
+  readonly racks?: Racks;
   /** The batches of the member's logs from before it was set aside, by ascending position. */
   readonly salvaged?: readonly OriginBatch[] | undefined;
   /** Whether the member has lost its state, or may have, and so may lack writes that it once confirmed. */

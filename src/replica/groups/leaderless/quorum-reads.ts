@@ -28,7 +28,7 @@ export interface QuorumReadsOptions {
   readonly core: Pick<Leaderless, 'run'>;
   wake(): void;
   send(message: LeaderlessMessage): void;
-  requirement(level: Level): Requirement;
+  requirement(level: Level, use: 'read'): Requirement;
   reader(): KvReader;
   vector(): Vector;
   /**
@@ -129,7 +129,7 @@ export class QuorumReads extends Reads {
     const probe: Probe = {
       id: this.#nextId++,
       batch,
-      need: this.#options.requirement(batch.level),
+      need: this.#options.requirement(batch.level, 'read'),
       answers: new Map(),
       repaired: new Map(),
       deadlineMs: nowMs + requestTimeoutMs,

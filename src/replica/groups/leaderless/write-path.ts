@@ -19,7 +19,7 @@ export interface WritePathOptions extends WritesOptions, FetchingWritesOptions {
   readonly stats: LeaderlessStats;
   readonly replicationWaits: ReplicationWaits;
   step(event: LeaderlessEvent): void;
-  requirement(level: Level): Requirement;
+  requirement(level: Level, use: 'write'): Requirement;
   /** A reader of the applied state. */
   reader(): KvReader;
   /** The members known to have durably stored `dot`, a write of this replica. */
@@ -240,7 +240,7 @@ export class WritePath extends Writes {
    */
   #awaitLevel(dot: Dot, deadlineMs: number, level: Level, held: readonly Held[]): void {
     const { replicationWaits, stats } = this.#options;
-    const need = this.#options.requirement(level);
+    const need = this.#options.requirement(level, 'write');
     replicationWaits.start([dot], need, deadlineMs, (end) => {
       if (end.result === 'covered') {
         stats.writesDone += held.length;
@@ -256,7 +256,7 @@ export class WritePath extends Writes {
   /** Waits until all members have `dots`, with a timeout. */
   replicateToAll(dots: readonly Dot[]): Promise<void> {
     const { clock, replicationWaits, requestTimeoutMs } = this.#options;
-    const need = this.#options.requirement('all');
+    const need = this.#options.requirement('all', 'write');
     return new Promise((resolve) => {
       replicationWaits.start(dots, need, clock.monotonicMs() + requestTimeoutMs, () => resolve());
     });

@@ -18,6 +18,7 @@ import type {
   WriteOptions,
   WriteWaiter,
 } from '../../router.js';
+import type { Racks } from '../../../engines/racks.js';
 import { isStillAllowed } from '../common/session-waits.js';
 import type { GroupLevel } from './group-level.js';
 import type { LogReader } from './log-reader.js';
@@ -32,6 +33,7 @@ export interface OrderedKeyspaceOptions extends GroupKeyspaceOptions {
   readonly replicas: readonly ReplicaInfo[];
   /** A member's current addresses and region, which override `replicas`. */
   readonly addressesOf?: (id: ReplicaId) => Addresses | undefined;
+  readonly racks?: Racks;
   /** The error that explains why the bootstrap has been waiting for a while; null otherwise. */
   unformed?(): KvorumError | null;
 }
@@ -145,10 +147,10 @@ export abstract class OrderedKeyspace extends GroupKeyspace {
    */
   #atLevel(waiter: WriteWaiter, options: WriteOptions | undefined): WriteWaiter | KvorumError {
     if (options?.level === undefined) return waiter;
-    const { self } = this.#options;
+    const { racks, self } = this.#options;
     const { membership } = this.memberships().latest;
     const regionOf = (id: ReplicaId): string | null => this.#regionOf(id);
-    const scope = { self: options.askedAt ?? self, members: membership.voters, regionOf };
+    const scope = { self: options.askedAt ?? self, members: membership.voters, regionOf, racks };
     return this.#member.levels.begin(options, scope, waiter);
   }
 

@@ -3,7 +3,15 @@ import type { Clock } from '../../../base/clock.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { Requirement } from '../../../engines/leaderless/events.js';
 import type { CommandResult } from '../../../kv/types.js';
-import { acknowledgedBy, isMet, requirementOf, shortageOf, tooFewHave, type GroupScope } from '../common/levels.js';
+import {
+  acknowledgedBy,
+  countOf,
+  isMet,
+  requirementOf,
+  shortageOf,
+  tooFewHave,
+  type GroupScope,
+} from '../common/levels.js';
 import type { Level, WriteOptions, WriteWaiter } from '../../router.js';
 import { notLeader } from './not-leader.js';
 
@@ -65,7 +73,7 @@ export class WriteLevels {
   begin(options: WriteOptions, scope: GroupScope, waiter: WriteWaiter): WriteWaiter | KvorumError {
     const { level = 'one', onAcknowledged } = options;
     const { clock, requestTimeoutMs } = this.#options;
-    const need = requirementOf(level, scope);
+    const need = requirementOf(level, scope, 'write');
     const leading = this.#options.holders();
     if (leading === null && !this.#isGivenByCommit(need, scope)) {
       const id = this.#options.leader();
@@ -73,7 +81,7 @@ export class WriteLevels {
     }
     const shortage = leading === null ? null : shortageOf(level, need, leading.alive);
     if (shortage !== null) return shortage;
-    const counted = need.reduce((sum, { count }) => sum + count, 0);
+    const counted = countOf(need, () => true).required;
     const required = Math.max(counted, this.#options.committedAt());
     const deadlineMs = clock.monotonicMs() + requestTimeoutMs;
     const write = { level, need, required, scope, deadlineMs, onAcknowledged };

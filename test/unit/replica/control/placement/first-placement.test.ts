@@ -66,8 +66,28 @@ t.test('a keyspace that cannot begin fails only the probe that names it, also af
   );
 });
 
-t.test('copies that began in one rack spread when the other rack returns', async (t) => {
-  const replicas = [{ rack: 'a' }, { rack: 'a' }, { rack: 'b' }];
+t.test('a keyspace that begins while a rack is down has no majority in another rack', async (t) => {
+  const replicas = ['a', 'a', 'b', 'b', 'c', 'c'].map((rack) => ({ rack }));
+  const cluster = await VirtualCluster.start(t, { hasDisks: true, topology: { replicas } });
+  for (const id of ['n5', 'n6']) await cluster.stop(id);
+  await cluster.sleep(4000);
+  await controlOf(cluster, 'n1').system.create('triples', { partitions: 2, replicationFactor: 3 });
+  t.equal(await put(cluster, 'n1', 'triples', 'k'), 'ok');
+  const { assignment = [] } = controlOf(cluster, 'n1').records[0] ?? {};
+  const { racks } = cluster.node('n1').replica;
+  t.strictSame(
+    assignment.map((ids) =>
+      ids
+        .map((id) => racks.of(id) ?? '')
+        .toSorted()
+        .join(''),
+    ),
+    ['abc', 'abc'],
+  );
+});
+
+t.test('copies that began in one region spread when the other region returns', async (t) => {
+  const replicas = [{ region: 'a' }, { region: 'a' }, { region: 'b' }];
   const cluster = await VirtualCluster.start(t, { hasDisks: true, topology: { replicas } });
   await cluster.stop('n3');
   await cluster.sleep(4000);

@@ -62,7 +62,7 @@ t.test('a failed fetch refuses a quorum write, but not one at level one', async 
 t.test('with too few members for `reads: all`, a write fetches at its own level', async (t) => {
   const { cluster, deliver, keyspace, member } = await lagging(t, 'lww', 'all');
   await cluster.stop('n2');
-  await cluster.until('the failure detector', () => !member.canMeet('all'));
+  await cluster.until('the failure detector', () => !member.canMeet('all', 'read'));
   const deleted = del(keyspace, 'k');
   await deliver();
   t.equal((await deleted).result?.operations[0]?.status, 'deleted');

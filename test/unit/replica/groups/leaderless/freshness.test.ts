@@ -71,11 +71,11 @@ t.test('a read with a bound sees what was acknowledged before, or is refused', a
   cluster.isolate('n2');
   await put(n2.keyspace, 'k', 'new');
   cluster.isolate('n2', false);
-  await cluster.until('all are back', () => n1.member.canMeet('all'));
+  await cluster.until('all are back', () => n1.member.canMeet('all', 'read'));
   t.hasStrict(await read(n1.keyspace, 'k', 'bounded', { maxStalenessMs: 0 }), { ok: true, value: 'new' });
   t.hasStrict(await read(n1.keyspace, 'k', 'bounded', { maxStalenessMs: 60_000 }), { ok: true, value: 'new' });
   cluster.isolate('n2');
-  await cluster.until('n1 misses n2', () => !n1.member.canMeet('all'));
+  await cluster.until('n1 misses n2', () => !n1.member.canMeet('all', 'read'));
   const refused = await read(n1.keyspace, 'k', 'bounded', { maxStalenessMs: 0 });
   t.equal(refused.code, 'too_stale');
   t.type(refused.error?.extra?.['staleness_ms'], 'number');

@@ -10,14 +10,14 @@ import { del, put, read, submit } from '../../../../fixtures/replica/leaderless-
 t.test('the members that a level asks (rule Q1)', async (t) => {
   const ids = ['a1', 'a2', 'a3', 'b1', 'b2', 'c1'].map(replicaId);
   const scope = { self: replicaId('a1'), members: ids, regionOf: (id: string) => id.charAt(0) };
-  const counts = (level: Level): number[] => requirementOf(level, scope).map(({ count }) => count);
+  const counts = (level: Level): number[] => requirementOf(level, scope, 'read').map(({ count }) => count);
   t.strictSame(counts('one'), []);
   t.strictSame(counts('session'), []);
   t.strictSame(counts('quorum'), [4]);
   t.strictSame(counts('all'), [6]);
   t.strictSame(counts('local_quorum'), [2]);
   t.strictSame(counts('each_quorum'), [2, 2, 1]);
-  const each = requirementOf('each_quorum', scope);
+  const each = requirementOf('each_quorum', scope, 'read');
   const has =
     (...there: string[]) =>
     (id: string) =>
@@ -27,8 +27,8 @@ t.test('the members that a level asks (rule Q1)', async (t) => {
   t.ok(isMet(each, has('a2', 'a3', 'b1', 'b2', 'c1')));
   const nowhere = { ...scope, regionOf: () => null };
   t.strictSame(
-    requirementOf('local_quorum', nowhere),
-    requirementOf('quorum', nowhere),
+    requirementOf('local_quorum', nowhere, 'read'),
+    requirementOf('quorum', nowhere, 'read'),
     'without regions there is one',
   );
 });
@@ -86,7 +86,7 @@ t.test('a read at level all finds what was written on the other side of a cut', 
   cluster.isolate('n2');
   await put(n2?.keyspace as never, 'k', 'new');
   cluster.isolate('n2', false);
-  await cluster.until('n2 is back', () => n1?.member.canMeet('all') === true);
+  await cluster.until('n2 is back', () => n1?.member.canMeet('all', 'read') === true);
   t.hasStrict(await read(n1?.keyspace as never, 'k', 'all'), { ok: true, value: 'new' });
   for (const { id, member } of cluster.running) t.equal(member.reader.has('k'), true, `${id} has it before the answer`);
 });

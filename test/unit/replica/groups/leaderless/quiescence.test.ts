@@ -130,7 +130,7 @@ t.test('an idle cluster suspects peers whose links are open but silent, and trus
   cluster.network.pause('n1', true);
   await cluster.sleep(4000);
   t.strictSame(member.core.aliveMembers(), ['n1']);
-  t.notOk(member.canMeet('quorum'));
+  t.notOk(member.canMeet('quorum', 'read'));
   cluster.network.pause('n1', false);
   await cluster.sleep(4000);
   t.strictSame(member.core.aliveMembers(), ['n1', 'n2', 'n3']);

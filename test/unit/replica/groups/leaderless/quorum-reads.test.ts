@@ -33,7 +33,7 @@ function stage(own: Record<string, readonly Dot[]> = {}, run = 1) {
     replicationWaits,
     wake: () => undefined,
     send: (message) => sent.push(message),
-    requirement: (level) => requirementOf(level, scope),
+    requirement: (level) => requirementOf(level, scope, 'read'),
     reader: () => reader,
     vector: (): Vector => new Map(),
     counts: () => counting.self,
