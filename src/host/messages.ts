@@ -88,6 +88,7 @@ export const FATAL_CODES: readonly ErrorCode[] = [
   'data_dir_locked',
   'data_dir_mismatch',
   'data_dir_newer',
+  'data_dir_split',
   'peer_too_old',
   'address_in_use',
   'config_invalid',

@@ -24,7 +24,7 @@ export function rebuildText({ isNewIncarnation, rebuilding, rebuilt }: RepairSta
   const progress = [mib > 0 && `${mib} MiB received`, isNewIncarnation && rebuilt > 0 && `${rebuilt} done`].filter(
     (part) => part !== false,
   );
-  const waiting = rebuilding.find(({ waitsForPeers }) => waitsForPeers);
+  const waiting = rebuilding.find(({ isStuck }) => isStuck);
   const blocks = isNewIncarnation ? ', and no other replica can be replaced until then' : '';
   const why =
     waiting === undefined
@@ -39,7 +39,7 @@ function wayOutOf({ engine, isPlaced }: RebuildStatus): string {
   const remove =
     engine === 'raft' || engine === 'semisync' || isPlaced ? '' : '`kvorum member remove`, or if that is refused ';
   const save = remove === '' ? '' : '. If all wait, `kvorum export` their stopped directories for a new cluster';
-  return `If that lasts, start those that are down; if they are gone for good, see ${promote}${remove}${recover}${save}`;
+  return `Start those that are down; if they are gone for good, see ${promote}${remove}${recover}${save}`;
 }
 
 function differenceWarnings({ differing }: RepairStatus): Warning[] {

@@ -25,6 +25,8 @@ export interface RebuildStatus {
   readonly isPlaced: boolean;
   /** True while too few peers with a sound copy have answered. */
   readonly waitsForPeers: boolean;
+  /** True once that wait is longer than in an ordinary rebuild. */
+  readonly isStuck: boolean;
   /** True if no other replica holds the partition, so that its data is lost. */
   readonly isOnlyCopy: boolean;
   /** The bytes of snapshots that the member has received. */

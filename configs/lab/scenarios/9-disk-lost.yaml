@@ -15,7 +15,7 @@ steps:
     actions:
       - { do: restart n1 }
       - { repaired: n1 }
-  - expect: n1 has both writes, and can lead again. Nobody has typed a command.
+  - expect: n1 has both writes, and can lead again.
     actions:
       - { do: lead n1 raft }
       - { get: balance, in: raft, at: n1, by: Ann, returns: '100' }

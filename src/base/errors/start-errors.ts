@@ -48,6 +48,14 @@ export const START_ERRORS = {
     retry: 'never',
     help: 'Stop the other process; the detail names its process id, as seen within its container if it runs in one.',
   },
+  data_dir_split: {
+    title: 'A part of the data directory is on another mount',
+    http: 500,
+    resp: 'ERR',
+    exit: 1,
+    retry: 'never',
+    help: 'Move the files of that part into a plain directory of the same name, or mount its disk as the whole data directory. To keep the layout without self-repair, set repair.auto to false.',
+  },
   data_dir_mismatch: {
     title: 'The data directory belongs to another cluster, replica or topology',
     http: 500,

@@ -53,7 +53,7 @@ function doubtAbout(id: string, directory: string, { isConnected, silent, waitin
 export async function admit(id: string, directory: string, command: Command): Promise<void> {
   const sightings = await sightingsOf(command, id);
   const doubt = doubtAbout(id, directory, sightings);
-  const effect = `Once the empty data directory connects in place of ${id}, it gets all data, and the present one is retired.`;
+  const effect = `Once the empty data directory connects in place of ${id}, it gets all data, and the present one is retired, with any lww or causal write that only it has.`;
   await confirm(command, doubt === null ? effect : `${doubt}\n${effect}`);
   await clientOf(command).admitMember(id, directory);
   if (wantsJson(command)) printJson({ id, directory, waiting: doubt === null, connected: sightings.isConnected });

@@ -5,6 +5,7 @@ import { groupLabel, type GroupId } from '../../base/brand.js';
 import { KvorumError } from '../../base/errors/error.js';
 import { StoppedDirectory } from '../../replica/control/offline/directory.js';
 import {
+  leaderlessKeyspaces,
   missingPartitions,
   outdatedPartitions,
   planRecovery,
@@ -37,6 +38,7 @@ interface Survivor {
   readonly missing: readonly MissingPartition[];
   /** The partitions that go on with the keys from before a split, which the survivor has missed. */
   readonly outdated: readonly GroupId[];
+  readonly leaderless: readonly string[];
 }
 
 /** `kvorum recover`: rebuilds a cluster that lost its majority from one survivor. */
@@ -70,7 +72,16 @@ function survivorOf(stopped: StoppedDirectory): Survivor {
     );
   }
   const [missing, outdated] = [missingPartitions(stopped, groups), outdatedPartitions(stopped)];
-  return { dir: stopped.dir, replica, cluster, writtenAt, groups, missing, outdated };
+  return {
+    dir: stopped.dir,
+    replica,
+    cluster,
+    writtenAt,
+    groups,
+    missing,
+    outdated,
+    leaderless: leaderlessKeyspaces(stopped),
+  };
 }
 
 async function recover(dir: string, command: Command): Promise<void> {
@@ -108,7 +119,7 @@ function nextSteps({ missing, replica }: Survivor): string {
 function describeMissing({ missing, replica }: Survivor): readonly string[] {
   if (missing.length === 0) return [];
   return [
-    `Given up: ALL keys of these partitions, which ${replica} does not hold. If one of their holders still has its data, save that with \`kvorum export\`.`,
+    `Given up: ALL keys of these partitions, of which ${replica} has no copy. If one of their holders still has its data, save that with \`kvorum export\`.`,
     ...missing.map(
       ({ holders, keyspace, partition }) =>
         `  ${keyspace}/${partition}  ${holders.filter((id) => id !== replica).join(' ')}`,
@@ -118,7 +129,7 @@ function describeMissing({ missing, replica }: Survivor): readonly string[] {
 
 /** Describes the writes and the members that a recovery gives up. */
 export function describeLoss(survivor: Survivor): string {
-  const { groups, outdated, replica, writtenAt } = survivor;
+  const { groups, leaderless, outdated, replica, writtenAt } = survivor;
   const others = distinct(groups.flatMap(({ members }) => members)).filter((id) => id !== replica);
   const lines = [
     `Lost: every write that was acknowledged after these entries and is only on ${others.join(', ') || 'no other replica'}.`,
@@ -127,6 +138,8 @@ export function describeLoss(survivor: Survivor): string {
   if (others.length > 0) {
     lines.push(`${others.join(', ')} cannot come back with the data that they have, and their ids are used up.`);
   }
+  if (leaderless.length > 0)
+    lines.push(`${leaderless.join(', ')} (lww, causal): the writes that have not reached ${replica} are lost.`);
   if (outdated.length > 0)
     lines.push(
       `${outdated.map(groupLabel).join(', ')}: ${replica} has missed a split, and has the keys from before it.`,

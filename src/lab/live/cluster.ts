@@ -16,7 +16,7 @@ import {
   type RoleDocument,
   type TimelineEntry,
 } from './documents.js';
-import { flipBit, repairProgress, UNNOTICED, type DiskFault } from './disk-faults.js';
+import { awaitedDirectory, flipBit, repairProgress, UNNOTICED, type DiskFault } from './disk-faults.js';
 import type { Fault, Names } from './faults.js';
 import { HEALTHY_LINK, type LinkFaults } from './network.js';
 import { ReplicaProcess, type Conditions } from './replica-process.js';
@@ -281,7 +281,17 @@ export class LabCluster {
     slot.isWiped = false;
   }
 
-  /** Shows the progress of a repair, which the replicas carry out by themselves. */
+  /** Acts as the operator who gives up the leaderless writes of a wiped disk. A failure is repeated at the next poll. */
+  async #admit({ config, name }: Slot, directory: string | null): Promise<void> {
+    if (directory === null) return;
+    const request = { method: 'POST', path: `/admin/members/${config.id}/admit`, body: { directory } } as const;
+    for (const peer of this.#slots) {
+      if (peer.name !== name && stateOf(peer) === 'running' && (await this.send(peer.name, request)).error === null)
+        return;
+    }
+  }
+
+  /** Shows the progress of a repair. */
   async #followRepair(slot: Slot, fault: DiskFault): Promise<void> {
     slot.diskFault = fault;
     const isCurrent = (): boolean => slot.diskFault === fault && !this.#closing.signal.aborted;
@@ -292,6 +302,7 @@ export class LabCluster {
       if (!isRunning || slot.detail === UNNOTICED) begunMs = performance.now();
       if (!isRunning) continue;
       const reply = await this.send(slot.name, { method: 'GET', path: '/status' });
+      await this.#admit(slot, awaitedDirectory(reply));
       const progress = repairProgress(fault, reply, performance.now() - begunMs);
       if (!isCurrent() || slot.process !== process) continue;
       slot.detail = progress;

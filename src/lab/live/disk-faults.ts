@@ -3,6 +3,7 @@ import { open, readdir } from 'node:fs/promises';
 import { join } from 'node:path';
 import { groupId } from '../../base/brand.js';
 import { DATA_DIR } from '../../storage/data-directory.js';
+import { claimedDirectoryIn } from '../../replica/control/admission/claims.js';
 import type { Reply } from './requests.js';
 import { keyspaceName } from './topology.js';
 
@@ -51,6 +52,14 @@ function isInPlace({ inode, path }: Corruption): boolean {
 interface Named {
   readonly name: string;
   readonly detail: string;
+}
+
+/** The empty directory that waits for `kvorum member admit`, from its replica's answer to GET /status; null if none does. */
+export function awaitedDirectory({ body, error }: Reply): string | null {
+  const { not_ready: failed = [] } = (error === null ? body : {}) as Readonly<
+    Record<string, readonly Named[] | undefined>
+  >;
+  return claimedDirectoryIn(failed.find(({ name }) => name === 'repair')?.detail ?? '');
 }
 
 /** A repair in the lab takes a few seconds. Until it is overdue, a replica's advice on lasting waits would mislead. */

@@ -6,7 +6,14 @@ import type { RebuildStatus, RepairStatus } from '../../../src/replica/repair-st
 const MIB = 1024 ** 2;
 
 function statusOf(rebuild: Partial<RebuildStatus>, isNewIncarnation = false): RepairStatus {
-  const flags = { isPlaced: false, waitsForPeers: false, isOnlyCopy: false, lackingBytes: 0, receivedBytes: 3 * MIB };
+  const flags = {
+    isPlaced: false,
+    waitsForPeers: false,
+    isStuck: false,
+    isOnlyCopy: false,
+    lackingBytes: 0,
+    receivedBytes: 3 * MIB,
+  };
   const rebuilding = [{ group: 'likes~7x2.3/0', engine: 'raft', ...flags, ...rebuild } as const];
   const rest = { waitsBecause: null, awaitedPeers: [], damaged: [], damagedSegments: 0, differing: [], waiting: [] };
   return { ...rest, isNewIncarnation, rebuilding, rebuilt: 7 };
@@ -18,10 +25,10 @@ t.test('the progress of a rebuild leaves out the groups of earlier repairs', asy
 });
 
 t.test('a rebuild that waits names the command that ends the wait', async (t) => {
-  t.matchStrict(rebuildText(statusOf({ waitsForPeers: true })), /`kvorum recover` on a survivor$/);
-  t.matchStrict(rebuildText(statusOf({ waitsForPeers: true, isPlaced: true })), /`kvorum keyspace recover --plan`$/);
-  t.matchStrict(rebuildText(statusOf({ waitsForPeers: true, engine: 'semisync' })), /`kvorum leader transfer --force`/);
-  t.matchStrict(rebuildText(statusOf({ waitsForPeers: true, engine: 'causal' })), /If all wait, `kvorum export`/);
+  t.matchStrict(rebuildText(statusOf({ isStuck: true })), /`kvorum recover` on a survivor$/);
+  t.matchStrict(rebuildText(statusOf({ isStuck: true, isPlaced: true })), /`kvorum keyspace recover --plan`$/);
+  t.matchStrict(rebuildText(statusOf({ isStuck: true, engine: 'semisync' })), /`kvorum leader transfer --force`/);
+  t.matchStrict(rebuildText(statusOf({ isStuck: true, engine: 'causal' })), /If all wait, `kvorum export`/);
   t.notMatch(rebuildText(statusOf({ waitsForPeers: true, isOnlyCopy: true })), /drop|delete/);
 });
 

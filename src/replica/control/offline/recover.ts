@@ -1,6 +1,7 @@
 import { join } from 'node:path';
 import { assert, assertDefined } from '../../../base/assert.js';
 import {
+  groupId,
   groupLabel,
   indexAfter,
   logIndex,
@@ -13,6 +14,7 @@ import {
   type Term,
 } from '../../../base/brand.js';
 import { systemClock } from '../../../base/clock.js';
+import { hasLeader } from '../../../base/engines.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
 import { createPrng } from '../../../base/prng.js';
@@ -42,6 +44,7 @@ import { reconcile } from '../../groups/raft/recover.js';
 import { floorOfAll, highestFloor } from '../metadata/floors.js';
 import {
   drainedList,
+  groupBetween,
   groupsOfRecord,
   isGroupOf,
   preparedGroups,
@@ -55,13 +58,14 @@ import { takenBack } from '../placement/moves.js';
 import { foldLog } from '../splits/former-parents.js';
 import { cancellation, closing } from '../splits/split.js';
 import type { StoppedDirectory, StoppedGroup } from './directory.js';
-import { declarationOf, foundersOf, readDeclarations } from '../founding/declared/declarations.js';
+import { declarationOf, foundersOf, readDeclarations, type Declaration } from '../founding/declared/declarations.js';
 import type { KvReader } from '../../../kv/types.js';
 import { metadataIn, recordsIn, stateOf } from './state.js';
 import {
   absentPartitions,
   asBegun,
   beginChild,
+  hasData,
   hasOlderCopy,
   isFormerParent,
   isUnfetchedChild,
@@ -176,17 +180,38 @@ export interface MissingPartition {
 export function missingPartitions(stopped: StoppedDirectory, plans: readonly GroupPlan[]): readonly MissingPartition[] {
   const voters = plans.find(({ group }) => group === SYSTEM_GROUP)?.voters ?? [];
   const records = recordsIn(stopped);
-  const unfetched = absentPartitions(stopped, records).filter(
-    (each) => isUnfetchedChild(each) && !hasOlderCopy(stopped, each),
+  const absent = absentPartitions(stopped, records).filter(
+    (each) => !(isUnfetchedChild(each) && hasOlderCopy(stopped, each)),
   );
-  return records.flatMap((record) =>
+  const isEmpty = (group: GroupId): boolean => !stopped.groups.some((each) => each.group === group && hasData(each));
+  const recorded = records.flatMap((record) =>
     groupsOfRecord(record).flatMap((_, partition) => {
       const holders = takenBack(record, stopped.self).assignment?.[partition];
-      const isUnfetched = unfetched.some((each) => each.record === record && each.partition === partition);
-      if (holders?.includes(stopped.self) !== false && !isUnfetched) return [];
+      const isAbsent = hasLeader(record.config)
+        ? absent.some((each) => each.record === record && each.partition === partition)
+        : holders === undefined && isEmpty(groupBetween(record, partition, stopped.self));
+      if (holders?.includes(stopped.self) !== false && !isAbsent) return [];
       return { keyspace: record.config.name, partition, holders: holders ?? voters };
     }),
   );
+  const declared = declaredOnly(stopped).flatMap(({ config, name }) =>
+    Array.from({ length: config?.partitions ?? 1 }, (_, partition) => ({ keyspace: name, partition, holders: voters })),
+  );
+  return [...recorded, ...declared.filter(({ keyspace, partition }) => isEmpty(groupId(keyspace, partition)))];
+}
+
+/** The keyspaces that topologies declare, and whose groups no record names. */
+function declaredOnly(stopped: StoppedDirectory): readonly Declaration[] {
+  const metadata = metadataIn(stopped);
+  if (metadata === null) return [];
+  const { list } = readDeclarations(metadata);
+  return list.filter(({ keptBy, name }) => keptBy === undefined && recordOf(metadata, name) === undefined);
+}
+
+/** The `lww` and `causal` keyspaces, which go on with the writes that have reached this replica. */
+export function leaderlessKeyspaces(stopped: StoppedDirectory): readonly string[] {
+  const configs = [...recordsIn(stopped), ...declaredOnly(stopped)].flatMap(({ config }) => config ?? []);
+  return configs.flatMap((config) => (hasLeader(config) ? [] : config.name));
 }
 
 /** The children of splits that the replica has missed, which go on with its keys from before the split. */

@@ -37,13 +37,17 @@ export function liveGroups(stopped: StoppedDirectory, records: readonly PlacedRe
   );
 }
 
+/** Whether a stored group has an entry or a checkpoint. A compacted log without a checkpoint is damage, which opening reports. */
+export function hasData({ engine, log, mark }: StoppedGroup): boolean {
+  return engine === 'leaderless' || hasHistory(log, mark) || (log?.baseIndex ?? 0) > 0;
+}
+
 export function absentPartitions(
   stopped: StoppedDirectory,
   records: readonly PlacedRecord[],
 ): readonly AbsentPartition[] {
   const { groups, self } = stopped;
-  // A compacted log without a checkpoint is damage, which opening the group reports.
-  const filled = groups.filter(({ log, mark }) => hasHistory(log, mark) || (log?.baseIndex ?? 0) > 0);
+  const filled = groups.filter(hasData);
   const stored = new Map(filled.map((each) => [each.group, each]));
   const whole = filled.flatMap((each) => (wasDeleted(stopped, each, records) ? [] : each.group));
   return records.flatMap((record) =>

@@ -8,6 +8,7 @@ import type { StorageOptions } from '../../../storage/disk-storage.js';
 import { namesIn } from '../../../storage/file-system.js';
 import { readIdentity, type IdentityFile } from '../../../storage/identity.js';
 import { isDirectoryDamage, openStorage, setAsideDirectory } from '../../../storage/index.js';
+import { checkMounts } from '../../../storage/mounts.js';
 import { nodeFileSystem } from '../../../storage/node-file-system.js';
 import { NO_REPAIR } from '../../../storage/repair-record.js';
 import type { Storage } from '../../../storage/storage.js';
@@ -24,6 +25,7 @@ export class RestartToRepair extends KvorumError {
  * set aside first: any group's votes may be gone, so the replica must become a new incarnation.
  */
 export async function openRepairing(options: StorageOptions, topology: Topology, logger: Logger): Promise<Storage> {
+  if (topology.repair.auto && (options.fs ?? nodeFileSystem) === nodeFileSystem) checkMounts(options.dir);
   const found = await openOrExplain(options, topology);
   if (typeof found === 'string') {
     const path = setAsideDirectory({ ...options, reason: found });

@@ -1,7 +1,11 @@
 /** The rules by which a data directory is kept from being retired while it may hold data that no other has. */
 import type { ReplicaId } from '../../../base/brand.js';
+import { listed } from '../../../base/listed.js';
+import type { KeyspaceConfig } from '../../../config/topology.js';
 import { ownerOf } from '../../../engines/semisync/ballot.js';
+import { countOf, requirementOf, type GroupScope } from '../../groups/common/levels.js';
 import type { SemisyncMember } from '../../groups/semisync/member.js';
+import { DIRECTORY_ID } from '../admission/claims.js';
 import type { KeyspaceRecord } from '../metadata/records.js';
 
 export interface OnlyCopy {
@@ -57,6 +61,47 @@ export function onlyCopiesObstacle(id: ReplicaId, copies: readonly OnlyCopy[]): 
   return (
     `the data directory with which ${id} last took part may hold the only copy of ${what} ${first.partition} of ${first.keyspace}${more}. ` +
     `Mount that disk, or put that directory back, and restart ${id}${start}. If the data is lost for good, give it up with \`kvorum keyspace recover\``
+  );
+}
+
+/**
+ * The leaderless keyspaces in which `scope.self` acknowledges a write that no other replica has. No peer can tell whether
+ * such a write exists, because the replica may have been cut off. `declared` are the keyspaces that may have no record.
+ */
+export function acknowledgedAlone(
+  records: readonly KeyspaceRecord[],
+  declared: readonly KeyspaceConfig[],
+  scope: GroupScope,
+): readonly string[] {
+  const unrecorded = declared.filter(({ name }) => !records.some(({ config }) => config.name === name));
+  const keyspaces: readonly Pick<KeyspaceRecord, 'assignment' | 'config' | 'moves'>[] = [
+    ...records,
+    ...unrecorded.map((config) => ({ config })),
+  ];
+  const names = keyspaces.flatMap(({ assignment = [scope.members], config, moves = [] }) => {
+    if (config.engine !== 'lww' && config.engine !== 'causal') return [];
+    const isAlone = (holders: readonly ReplicaId[], partition: number): boolean => {
+      const isMoving = moves.some((move) => move.partition === partition && [move.from, move.to].includes(scope.self));
+      if (!isMoving && !holders.includes(scope.self)) return false;
+      const members = [...new Set([...holders, scope.self])];
+      return countOf(requirementOf(config.writes, { ...scope, members }, 'write'), () => true).required <= 1;
+    };
+    return assignment.some(isAlone) ? config.name : [];
+  });
+  return [...new Set(names)];
+}
+
+/** As `onlyCopiesObstacle`, for `acknowledgedAlone`. The text ends with the command, where `kvorum member admit` looks for it. */
+export function unsentWritesObstacle(
+  id: ReplicaId,
+  folder: string | null,
+  keyspaces: readonly string[],
+): string | null {
+  if (keyspaces.length === 0) return null;
+  const directory = DIRECTORY_ID.test(folder ?? '') ? folder : '<directory>';
+  return (
+    `the old data directory of ${id} may hold the only copy of acknowledged writes to ${listed(keyspaces)}. Mount that disk and restart ${id}. ` +
+    `If it is lost for good, or was set aside as damaged, give those writes up: kvorum member admit ${id} ${directory}`
   );
 }
 

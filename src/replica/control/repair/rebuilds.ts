@@ -75,6 +75,7 @@ export class Rebuilds {
   completed = 0;
   readonly #options: RebuildsOptions;
   readonly #attempts = new WeakMap<AnyMember, Attempt>();
+  readonly #waitingSinceMs = new WeakMap<AnyMember, number>();
 
   constructor(options: RebuildsOptions) {
     this.#options = options;
@@ -94,6 +95,12 @@ export class Rebuilds {
   waitsForPeers(member: AnyMember): boolean {
     if (isLeaderless(member)) return !this.#hasQuorum(member);
     return this.isSilent(member) || member.leader === null;
+  }
+
+  /** The time for which `waitsForPeers` has held without a break, as of the last check. */
+  waitedMs(member: AnyMember): number {
+    const nowMs = this.#options.clock.monotonicMs();
+    return nowMs - (this.#waitingSinceMs.get(member) ?? nowMs);
   }
 
   /** The members that are being rebuilt. */
@@ -237,6 +244,10 @@ export class Rebuilds {
 
   /** Records what the peers have stated, ends the rebuilds that are complete, and repeats the requests. */
   check(): void {
+    for (const member of this.pending) {
+      if (!this.waitsForPeers(member)) this.#waitingSinceMs.delete(member);
+      else if (!this.#waitingSinceMs.has(member)) this.#waitingSinceMs.set(member, this.#options.clock.monotonicMs());
+    }
     const { logger, clock, storage } = this.#options;
     const { pending } = this;
     const before = storage.repair;

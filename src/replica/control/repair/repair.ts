@@ -19,6 +19,7 @@ import { isOfRecord, type MemberStart } from '../../groups/groups.js';
 import type { RepairStatus } from '../../repair-status.js';
 import type { ReplicaOptions } from '../../replica-options.js';
 import type { ClusterAdmission } from '../admission/admission.js';
+import { readAdmitted } from '../admission/claims.js';
 import type { ClusterLevel } from '../metadata/cluster-level.js';
 import type { Leadership } from '../leaders/leadership.js';
 import { readStallReport, stallKey } from '../placement/lost-majorities.js';
@@ -30,7 +31,13 @@ import { RestartToRepair } from './directory.js';
 import { Donor } from './donor.js';
 import { IncarnationLinks } from './incarnation-links.js';
 import { LoneWrites } from './lone-writes.js';
-import { onlyCopiesObstacle, onlyCopiesOf, type OnlyCopy } from './only-copies.js';
+import {
+  acknowledgedAlone,
+  onlyCopiesObstacle,
+  onlyCopiesOf,
+  unsentWritesObstacle,
+  type OnlyCopy,
+} from './only-copies.js';
 import { RebuildRoom } from './rebuild-room.js';
 import { Rebuilds, type RequestFields } from './rebuilds.js';
 import { Replacer } from './replacer.js';
@@ -40,6 +47,10 @@ import { isDamage } from '../../damage-errors.js';
 
 /** The interval at which set-aside files give way to a disk that fills up. */
 const PRUNE_MS = 2000;
+/** The election timeouts for which an ordinary rebuild may wait for a leader. */
+const STUCK_ELECTIONS = 4;
+/** The further time that replicas get while all of them run, since an overloaded one answers late. */
+const BUSY_PEERS_MS = 10_000;
 
 /** The services with which the replica's event loop runs members. */
 export interface MemberHost {
@@ -135,13 +146,14 @@ export class Repair {
       replacementsMax: topology.repair.replacementsMax,
       links: this.links,
       isRebuildStuck: () => (host.system()?.unavailable.length ?? 0) > 0,
+      isStuck: (waitedMs) => this.#isStuck(waitedMs),
       admission: () => host.admission(),
       system: () => host.system()?.member ?? null,
       isEmpty: () => [...members.values()].every((member) => isLeaderless(member) || member.logEnd.index === 0),
       isLearner: () => ![...members.values()].some(votesIn),
       isRebuilt: () =>
         this.#lostWithDisk.every((member) => this.#copiesOf(member) === 1) && !storage.repair.rebuildsAll,
-      holdsOnlyCopy: (peer) => this.#whyKept(peer),
+      holdsOnlyCopy: (peer) => this.#whyKept(peer) ?? this.#whyNotAdmitted(peer),
       onAdmitting: () => host.level().onAdmitted(),
       onAdmitted: () => this.#onAdmitted(),
       onAdopted: (replaced) => this.#onAdopted(replaced),
@@ -222,6 +234,17 @@ export class Repair {
   #whyKept(id: ReplicaId): string | null {
     if (this.#host.system()?.isFollowed === false) return 'the members are agreeing on the replacement';
     return onlyCopiesObstacle(id, this.#onlyCopiesOf(id)) ?? this.#loneWrites.obstacleTo(id);
+  }
+
+  /** Why only an operator may retire the data directory of `peer`; null if one has, or none is needed. */
+  #whyNotAdmitted(peer: ReplicaId): string | null {
+    const system = this.#host.system();
+    const folder = this.links.folderOf(peer);
+    if (system === null || (folder !== null && readAdmitted(system.member.reader, peer) === folder)) return null;
+    const { learners, voters } = system.member.memberships.committed.membership;
+    const scope = { self: peer, members: [...voters, ...learners], regionOf: (id: ReplicaId) => system.regionOf(id) };
+    const declared = [...this.#options.topology.keyspaces, ...system.adopted.values()];
+    return unsentWritesObstacle(peer, folder, acknowledgedAlone(system.records, declared, scope));
   }
 
   #createLoneWrites(prng: Prng): LoneWrites {
@@ -386,6 +409,16 @@ export class Repair {
     return config === undefined ? 0 : this.#host.copiesOf(config);
   }
 
+  /** Whether a wait for peers is longer than in an ordinary rebuild, so that advice which gives up data is due. */
+  #isStuck(waitedMs: number): boolean {
+    const { self, topology } = this.#options;
+    const voters = this.#host.system()?.member.memberships.committed.membership.voters ?? [];
+    const peers = (voters.length > 0 ? voters : topology.replicas.map(({ id }) => id)).filter((id) => id !== self);
+    const electionsMs = STUCK_ELECTIONS * topology.timing.electionTimeoutMs[1];
+    const areAllRunning = peers.every((id) => this.links.isUp(id) || this.links.quarantined.includes(id));
+    return waitedMs >= electionsMs + (areAllRunning ? BUSY_PEERS_MS : 0);
+  }
+
   status(): RepairStatus {
     const lacking = this.#lostWithDisk;
     return {
@@ -397,6 +430,7 @@ export class Repair {
         engine: member.engine,
         isPlaced: this.#host.system()?.isPlaced(member.group) === true,
         waitsForPeers: this.waitsForPeers(member),
+        isStuck: this.waitsForPeers(member) && this.#isStuck(this.#rebuilds.waitedMs(member)),
         isOnlyCopy: this.#copiesOf(member) === 1,
         receivedBytes: member.stats.transferBytesReceived,
         lackingBytes: this.#room.lackingBytes(member),

@@ -36,6 +36,8 @@ export interface ReplacerOptions {
   isLearner(): boolean;
   /** Whether this replica has regained every group that has another member. */
   isRebuilt(): boolean;
+  /** Whether a wait for peers is longer than in an ordinary rebuild. */
+  isStuck(waitedMs: number): boolean;
   /** Whether a partition cannot go on without an operator. */
   isRebuildStuck(): boolean;
   /** Why the old directory of `peer` may hold data that no other has; null if it cannot. */
@@ -65,6 +67,9 @@ export class Replacer {
   #record: Replacements | null = null;
   #revision = -1;
   #isWriting = false;
+  /** The time since which a peer has waited in quarantine while the system group had no leader; null otherwise. */
+  #unledSinceMs: number | null = null;
+  #loggedWait: string | null = null;
 
   constructor(options: ReplacerOptions) {
     this.#options = options;
@@ -123,8 +128,16 @@ export class Replacer {
         ? `replica ${from} knows replica ${self} with another data directory: its disk was wiped or replaced, so it has no vote until the cluster has replaced that directory`
         : admissionText('foreign_folder', from, self);
       this.#options.admission().onRefused(from, 'foreign_folder', text);
+      this.#logWait();
     }
     if (asks) links.sendTable(from, { claims: refusal !== '' && this.#mayClaimAt(from) });
+  }
+
+  /** Logs each new reason for which this empty directory waits, since its operator looks here first. */
+  #logWait(): void {
+    const detail = this.waitsBecause;
+    if (detail !== null && detail !== this.#loggedWait) this.#options.logger.warn('directory_not_admitted', { detail });
+    this.#loggedWait = detail;
   }
 
   /** Notes that a peer does not quarantine this replica, for example after an uncommitted promotion was truncated. */
@@ -168,6 +181,8 @@ export class Replacer {
   check(): void {
     const { links, self } = this.#options;
     const record = this.#follow();
+    const isUnled = links.quarantined.length > 0 && this.#options.system()?.raft.hasQuorumContact() !== true;
+    this.#unledSinceMs = isUnled ? (this.#unledSinceMs ?? this.#options.clock.monotonicMs()) : null;
     for (const peer of links.connected) if (links.lacksTable(peer)) links.sendTable(peer, { asks: true });
     for (const peer of links.quarantined) links.sendTable(peer, { asks: true, refusal: this.#reasonFor(peer) });
     if (record === null || this.#isWriting) return;
@@ -215,10 +230,14 @@ export class Replacer {
 
   #obstacleTo(peer: ReplicaId): string | null {
     const system = this.#options.system();
-    if (system === null || this.#record === null || !system.raft.hasQuorumContact())
-      return 'a majority of the members must be running with intact data directories, and they have no leader. Start those that are down, or bring a disk back; if neither is possible, run `kvorum recover` on a survivor';
-    const { voters } = system.memberships.committed.membership;
     const { clock, replacementsMax } = this.#options;
+    if (system === null || this.#record === null || !system.raft.hasQuorumContact()) {
+      const waitedMs = this.#unledSinceMs === null ? 0 : clock.monotonicMs() - this.#unledSinceMs;
+      const way =
+        '. Start those that are down, or bring a disk back; if neither is possible, run `kvorum recover` on a survivor';
+      return `a majority of the members must be running with intact data directories, and they have no leader${this.#options.isStuck(waitedMs) ? way : ''}`;
+    }
+    const { voters } = system.memberships.committed.membership;
     return this.#options.holdsOnlyCopy(peer) ?? obstacleTo(this.#record, peer, voters, clock.wallMs(), replacementsMax);
   }
 

@@ -89,36 +89,49 @@ t.test('a semisync partition without a checkpoint or a change of its quorum stay
   t.strictSame(cluster.failures, []);
 });
 
-t.test('a new replica that no entry of a created semisync keyspace has reached starts it anew', async (t) => {
-  const prototype = SemisyncMember.prototype as unknown as { onEngineMessage: (message: { type: string }) => void };
-  const { onEngineMessage } = prototype;
-  t.teardown(() => void Object.assign(prototype, { onEngineMessage }));
-  const cluster = await VirtualCluster.start(t, {
-    dir: testDirectory(t),
-    topology: { replicas: REPLICAS },
-  });
-  await cluster.ready();
-  await controlOf(cluster, 'n1').system.create('feed', { engine: 'semisync' });
-  t.equal(await put(cluster, 'n1', 'default', 'old'), 'ok');
-  const joiner = await cluster.start('n4');
-  prototype.onEngineMessage = function (message) {
-    if (!joiner.replica.semisyncMembers.includes(this as unknown as SemisyncMember))
-      onEngineMessage.call(this, message);
-  };
-  void change(cluster, 'n1', add('n4')).catch(() => undefined);
-  await cluster.until('the keyspace at n4', () => joiner.replica.semisyncMembers.length > 0);
-  await cluster.sleep(1000);
-  await cluster.stopAll();
-  Object.assign(prototype, { onEngineMessage });
+for (const origin of ['created', 'declared'])
+  t.test(
+    `a new replica that no entry of a ${origin} semisync keyspace has reached gives it up, and starts it anew`,
+    async (t) => {
+      const prototype = SemisyncMember.prototype as unknown as { onEngineMessage: (message: { type: string }) => void };
+      const { onEngineMessage } = prototype;
+      t.teardown(() => void Object.assign(prototype, { onEngineMessage }));
+      const cluster = await VirtualCluster.start(t, {
+        dir: testDirectory(t),
+        topology: {
+          replicas: REPLICAS,
+          keyspaces: { default: {}, ...(origin === 'declared' && { feed: { engine: 'semisync' } }) },
+        },
+      });
+      await cluster.ready();
+      if (origin === 'created') await controlOf(cluster, 'n1').system.create('feed', { engine: 'semisync' });
+      t.equal(await put(cluster, 'n1', 'default', 'old'), 'ok');
+      const joiner = await cluster.start('n4');
+      prototype.onEngineMessage = function (message) {
+        if (!joiner.replica.semisyncMembers.includes(this as unknown as SemisyncMember))
+          onEngineMessage.call(this, message);
+      };
+      void change(cluster, 'n1', add('n4')).catch(() => undefined);
+      await cluster.until('the keyspace at n4', () => joiner.replica.semisyncMembers.length > 0);
+      await cluster.sleep(1000);
+      await cluster.stopAll();
+      Object.assign(prototype, { onEngineMessage });
 
-  const stopped = await StoppedDirectory.open(cluster.dirOf('n4'));
-  await recoverAlone(stopped, planRecovery(stopped), 'ab'.repeat(16));
-  await stopped.close();
-  const recovered = await StoppedDirectory.open(cluster.dirOf('n4'));
-  const kinds = recovered.groups.find(({ keyspace }) => keyspace === 'feed')?.log?.entries.map(({ kind }) => kind);
-  await recovered.close();
-  if (!t.strictSame(kinds, ['noop', 'quorum', 'commands'], 'an entry names the members')) return;
-  await cluster.start('n4');
-  await cluster.sleep(5000);
-  t.equal(await put(cluster, 'n4', 'feed', 'new'), 'ok');
-});
+      const stopped = await StoppedDirectory.open(cluster.dirOf('n4'));
+      const plans = planRecovery(stopped);
+      t.strictSame(
+        missingPartitions(stopped, plans).map(({ keyspace }) => keyspace),
+        ['feed'],
+      );
+      await recoverAlone(stopped, plans, 'ab'.repeat(16));
+      await stopped.close();
+      const recovered = await StoppedDirectory.open(cluster.dirOf('n4'));
+      const kinds = recovered.groups.find(({ keyspace }) => keyspace === 'feed')?.log?.entries.map(({ kind }) => kind);
+      await recovered.close();
+      if (origin === 'created' && !t.strictSame(kinds, ['noop', 'quorum', 'commands'], 'an entry names the members'))
+        return;
+      await cluster.start('n4');
+      await cluster.sleep(5000);
+      t.equal(await put(cluster, 'n4', 'feed', 'new'), 'ok');
+    },
+  );

@@ -73,6 +73,7 @@ t.test('the loss names the current members, and earlier ones stay removed', asyn
     groups,
     missing: [],
     outdated: [],
+    leaderless: [],
   });
   t.matchStrict(loss, /is only on n2, n4\.\n.*\nn2, n4 cannot come back/);
   t.strictSame(groups[0]?.others, [N2, N4, N3]);

@@ -72,6 +72,7 @@ class Bench {
     this.replacer = new Replacer({
       self: N1,
       isAuto: true,
+      isStuck: () => true,
       replacementsMax: undefined,
       storage: storage as never,
       links: links as never,
