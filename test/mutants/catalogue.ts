@@ -37,6 +37,7 @@ import { TRANSFER_MUTANTS } from './catalogue/transfer.js';
 import { UPGRADE_MUTANTS } from './catalogue/upgrades.js';
 import { CACHE_MUTANTS } from './catalogue/caches.js';
 import { ORDER_MUTANTS } from './catalogue/order.js';
+import { HOST_MUTANTS } from './catalogue/hosts.js';
 
 export type { Mutant } from './mutant.js';
 
@@ -74,6 +75,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...PRIVATE_STATE_MUTANTS,
   ...DISK_MUTANTS,
   ...REPAIR_MUTANTS,
+  ...HOST_MUTANTS,
   ...FOUNDING_MUTANTS,
   ...ADDRESS_MUTANTS,
   ...LIFE_CYCLE_MUTANTS,

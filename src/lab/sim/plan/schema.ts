@@ -68,6 +68,7 @@ const KNOBS = exact(
     tunnels: { type: 'boolean' },
     smallDisks: { type: 'boolean' },
     repairs: { type: 'boolean' },
+    writesAlone: { type: 'boolean' },
     founding: { enum: ['grown', 'replaced'] },
     exchangesAddresses: { type: 'boolean' },
     cacheBytes: COUNT,
@@ -75,6 +76,7 @@ const KNOBS = exact(
     deadAfterMs: { type: 'integer', minimum: 0 },
     scrubRateBytes: { type: 'integer', minimum: 0 },
     regions: { type: 'integer', minimum: 1, maximum: 9 },
+    racks: { type: 'integer', minimum: 1, maximum: 9 },
   },
 );
 

@@ -116,6 +116,10 @@ export interface Knobs {
   readonly regions?: number;
   /** The option `repair.auto`. Clients then reach the keyspace through the router, and leaderless ones write at quorum. */
   readonly repairs?: boolean;
+  /** With `repairs`: leaderless clients write at level `one`, so that every lost disk must come back. */
+  readonly writesAlone?: boolean;
+  /** The number of racks, to which replicas are assigned round-robin; none if absent. */
+  readonly racks?: number;
   /**
    * How a cluster with a system group comes to have its replicas: `grown` from n1 alone, or with its other first members
    * `replaced`. By default all are initial replicas.

@@ -147,6 +147,12 @@ export class Process implements SimProcess {
     return this.#topology.replicas.map(({ id }) => id);
   }
 
+  rackOf(id: ReplicaId): string {
+    if (this.#topology.replicas[0]?.rack === undefined) return id;
+    const replica = withLater(this.#topology, id).replicas.find((each) => each.id === id);
+    return `${replica?.region}/${replica?.rack}`;
+  }
+
   get topology(): Topology {
     return this.#topology;
   }

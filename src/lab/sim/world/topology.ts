@@ -28,7 +28,8 @@ function clientAddressesOf(id: ReplicaId): Pick<ReplicaConfig, 'http' | 'redis'>
 /** Cache of parsed topologies, because parsing one takes longer than simulating a second. */
 const loaded = new Map<string, Topology>();
 
-function defaultsFor(ids: readonly ReplicaId[], group: GroupOptions, repairs: boolean): Topology {
+function defaultsFor(ids: readonly ReplicaId[], group: GroupOptions, knobs: Knobs): Topology {
+  const repairs = knobs.repairs === true;
   const { mixed, placed } = group;
   const text = JSON.stringify({
     cluster: 'sim',
@@ -38,7 +39,10 @@ function defaultsFor(ids: readonly ReplicaId[], group: GroupOptions, repairs: bo
       peer: `${hostOf(id)}:${PEER_PORT}`,
       ...(placed !== undefined && { region: `r${at % placed.regions}` }),
     })),
-    keyspaces: mixed === undefined ? { default: onlyKeyspace(ids, group, repairs) } : mixedKeyspaces(mixed, repairs),
+    keyspaces:
+      mixed === undefined
+        ? { default: onlyKeyspace(ids, group, writesAtQuorum(knobs)) }
+        : mixedKeyspaces(mixed, repairs),
     repair: { auto: repairs },
     insecureAllowRemote: true,
   });
@@ -47,13 +51,23 @@ function defaultsFor(ids: readonly ReplicaId[], group: GroupOptions, repairs: bo
   return topology;
 }
 
+/** Whether leaderless writes must survive the loss of a disk. */
+export function writesAtQuorum({ repairs, writesAlone }: Knobs): boolean {
+  return repairs === true && writesAlone !== true;
+}
+
+/** Ids end in consecutive digits, so this is round-robin, and the same in every topology. */
+function rackAmong(racks: number, id: ReplicaId): string {
+  return `k${id.charCodeAt(id.length - 1) % racks}`;
+}
+
 function onlyKeyspace(
   ids: readonly ReplicaId[],
   { leaderless, placed, semisync }: GroupOptions,
-  repairs: boolean,
+  isAtQuorum: boolean,
 ): object {
   const engine = leaderless?.engine ?? (semisync === undefined ? 'raft' : 'semisync');
-  const writes = repairs && leaderless !== undefined && { writes: 'quorum' };
+  const writes = isAtQuorum && leaderless !== undefined && { writes: 'quorum' };
   if (placed !== undefined) return { engine, ...placementOf(placed), ...writes };
   return engine === 'semisync' ? { engine, leader: ids[0], writeQuorum: 1 } : { engine, reads: leaderless?.reads };
 }
@@ -86,7 +100,7 @@ export interface GroupOptions {
 /** Builds the topology of a simulated cluster from the product's defaults and the knobs. */
 export function makeTopology(ids: readonly ReplicaId[], knobs: Knobs, group: GroupOptions): Topology {
   const { leaderless, semisync } = group;
-  const defaults = defaultsFor(ids, group, knobs.repairs === true);
+  const defaults = defaultsFor(ids, group, knobs);
   const topology = withSemisync(leaderless === undefined ? defaults : withLeaderless(defaults, leaderless), semisync);
   const { tickMs, heartbeatMs, electionTimeoutMs, diskStallMs, requestTimeoutMs } = knobs;
   const {
@@ -103,6 +117,7 @@ export function makeTopology(ids: readonly ReplicaId[], knobs: Knobs, group: Gro
     replicas: topology.replicas.map((replica, at) => ({
       ...replica,
       ...(regions !== undefined && { region: `r${at % regions}` }),
+      ...(knobs.racks !== undefined && { rack: rackAmong(knobs.racks, replica.id) }),
       ...(group.mixed?.isCalm === true && clientAddressesOf(replica.id)),
       joining: at > 0 && knobs.founding !== undefined,
     })),
@@ -148,6 +163,7 @@ export function withLater(topology: Topology, id: ReplicaId): Topology {
   const replica: ReplicaConfig = {
     ...model,
     ...(model.redis !== null && clientAddressesOf(id)),
+    ...(model.rack !== undefined && { rack: rackAmong(new Set(topology.replicas.map(({ rack }) => rack)).size, id) }),
     id,
     joining: true,
     peer: { listen: address, advertise: address },

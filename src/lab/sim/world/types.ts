@@ -144,6 +144,8 @@ export interface SimProcess {
   readonly disk: SimDisk;
   /** The replicas listed in this process's topology file. */
   readonly listed: readonly ReplicaId[];
+  /** The true rack of any replica, even of one that the topology lacks; its id if the world has no racks. */
+  rackOf(id: ReplicaId): string;
   /** The topology of the next start. */
   readonly topology: Topology;
   /** Adds replicas to the process's topology file, with effect from its next start. */

@@ -111,6 +111,7 @@ export class GuaranteeChecks {
     if (!this.#facts.everHeld(id, dot))
       throw new Violation('acknowledged-durable', `${id} acknowledges ${name}, which is not on its disk`);
     this.#checkLevel(`${id} acknowledges`, asked, dot);
+    if (asked.level !== 'one') this.#checkRacks(process, dot);
     const seqs = this.#acknowledged.get(dot.origin) ?? new Set<number>();
     this.#acknowledged.set(dot.origin, seqs.add(dot.seq));
   }
@@ -134,6 +135,18 @@ export class GuaranteeChecks {
     throw new Violation(
       'level-before-reply',
       `${response} ${nameOf(dot)} at level ${level}; it is on the disks of ${holding.join(', ')}`,
+    );
+  }
+
+  /** Checks that a write at a quorum is in two racks, if the members have two. */
+  #checkRacks(process: SimProcess, dot: Dot): void {
+    const members = this.#options.members();
+    const racksOf = (ids: typeof members): number => new Set(ids.map((id) => process.rackOf(id))).size;
+    const holding = members.filter((member) => this.#facts.everHeld(member, dot));
+    if (racksOf(holding) >= Math.min(2, racksOf(members))) return;
+    throw new Violation(
+      'durable-racks',
+      `${process.id} acknowledges ${nameOf(dot)}, which only the rack of ${holding.join(', ')} has`,
     );
   }
 

@@ -54,6 +54,10 @@ class Scoped implements Pick<
     return member !== null && isLeaderless(member) ? member : null;
   }
 
+  rackOf(id: ReplicaId) {
+    return this.#process.rackOf(id);
+  }
+
   memberOf(group: GroupId) {
     return this.#process.memberOf(group);
   }

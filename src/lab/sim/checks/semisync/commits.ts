@@ -41,7 +41,7 @@ export class CommitChecks implements Observer {
     if (now !== before) this.#onStateChange(id, before, now);
     if (acknowledged === undefined) return;
     this.#acknowledged.delete(id);
-    this.#checkAcknowledged(id, before, now, acknowledged);
+    this.#checkAcknowledged(process, before, now, acknowledged);
   }
 
   onCrashed({ id }: SimProcess): void {
@@ -141,11 +141,12 @@ export class CommitChecks implements Observer {
   }
 
   #checkAcknowledged(
-    id: ReplicaId,
+    process: SimProcess,
     before: EngineState | null,
     now: EngineState,
     { revision, at }: Acknowledged,
   ): void {
+    const { id } = process;
     if (revision > now.member.revision) {
       throw new Violation(
         'acknowledged-applied',
@@ -158,6 +159,22 @@ export class CommitChecks implements Observer {
     while (node.prev !== null && (node.prev.revision ?? 0) >= revision) node = node.prev;
     const epoch = before?.role === 'leader' ? before.term : now.term;
     this.#checkCopies(id, epoch, node, state, `acknowledges revision ${revision},`);
+    if (node.term === epoch) this.#checkRacks(process, now, node);
     this.#facts.orders.acknowledge(epoch, node, at);
+  }
+
+  /** Checks that an acknowledged write has reached the disks of W + 1 racks, or of all racks that its members have. */
+  #checkRacks(process: SimProcess, { member }: EngineState, node: Node): void {
+    const { histories, processes } = this.#facts;
+    const { index, membership } = member.memberships.latest;
+    const members = node.members ?? (index === 0 ? membership.voters : []);
+    const racksOf = (ids: readonly ReplicaId[]): number => new Set(ids.map((id) => process.rackOf(id))).size;
+    const needed = Math.min(histories.neededFor(node) + 1, racksOf(members));
+    const holders = [...processes.keys()].filter((each) => this.#facts.everHeld(each, node));
+    if (node.kind !== 'commands' || racksOf(holders) >= needed) return;
+    throw new Violation(
+      'durable-racks',
+      `${process.id} acknowledges entry ${node.index}: it is on the disks of ${holders.join(', ')}, and needs ${needed} racks`,
+    );
   }
 }

@@ -13,9 +13,10 @@ import { withMerging } from './merging.js';
 import type { DrawOptions } from './options.js';
 import { withMixedWorkload } from './mixed.js';
 import { withPlacement } from './placed.js';
+import { withRacks } from './racks.js';
 import { drawRaftPlan } from './raft.js';
 import { withNewAddresses } from './readdress.js';
-import { asSmallCluster, withFewCopies, withFounding, withRepairs } from './repair.js';
+import { asSmallCluster, withFewCopies, withFounding, withMissedMounts, withRepairs } from './repair.js';
 import { drawSemisyncPlan } from './semisync.js';
 import { withOtherTiming } from './timing.js';
 import { createPrng } from '../../../../base/prng.js';
@@ -46,6 +47,8 @@ export function drawPlan(seed: number, options: DrawOptions = DEFAULT_DRAW): Pla
     withTunnels,
     withArchive,
     withDisasters,
+    withRacks,
+    withMissedMounts,
   ];
   const drawn = withMerging(drawWorld(seed, options), seed, options);
   return additions.reduce<Plan>((plan, add) => add(plan, seed), {

@@ -20,6 +20,8 @@ const PAIR_SHARE = 1 / 5;
 const SINGLE_SHARE = 1 / 8;
 /** The share of worlds with self-repair whose cluster is built by membership changes. */
 const FOUNDING_SHARE = 1 / 3;
+/** The share of worlds with self-repair in which a replica starts once without its disk. */
+const MISSED_MOUNT_SHARE = 1 / 3;
 const FAULTS: readonly FaultClass[] = ['partition', 'crash', 'power', 'pause', 'checkpoint'];
 /** The time from the last action to the end of the fault phase, so that other faults meet the last rebuild. */
 const AFTERMATH_MS = 500;
@@ -140,6 +142,24 @@ export function withFounding(plan: Plan, seed: number): Plan {
   return {
     ...plan,
     knobs: { ...plan.knobs, founding: isFirstWrong ? 'replaced' : drawn },
+    nemeses: script.actions.toSorted((one, other) => one.atMs - other.atMs),
+  };
+}
+
+/**
+ * Starts a replica without its disk in some worlds with self-repair and a system group. A leaderless keyspace then
+ * acknowledges writes on one replica, so every disk returns. Drawn from a separate PRNG fork.
+ */
+export function withMissedMounts(plan: Plan, seed: number): Plan {
+  const prng = createPrng(seed).fork('missed mounts');
+  const { knobs, leaderless, mixed, placed } = plan;
+  const hasSystemGroup = leaderless === undefined || (mixed ?? placed?.copies) !== undefined;
+  if (knobs.repairs !== true || !hasSystemGroup || !chance(prng, MISSED_MOUNT_SHARE)) return plan;
+  const script = new Script(plan.faults, plan);
+  script.add(prng, 'miss-mount', prng.between(0, Math.floor(plan.safetyMs / 2)));
+  return {
+    ...plan,
+    knobs: { ...knobs, ...(leaderless !== undefined && { writesAlone: true }) },
     nemeses: script.actions.toSorted((one, other) => one.atMs - other.atMs),
   };
 }

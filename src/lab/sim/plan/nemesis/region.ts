@@ -11,7 +11,12 @@ export function pickRegion(stage: Stage, prng: Prng): readonly SimProcess[] {
   return stage.members().filter(({ id }) => regions.get(id) === region);
 }
 
-/** Region failures, and an operator who moves partitions meanwhile. */
+function pickRack(stage: Stage, prng: Prng): readonly SimProcess[] {
+  const [one] = stage.pick(prng, pick(prng, ['leader', 'any'] as const));
+  return stage.members().filter(({ id }) => one !== undefined && one.rackOf(id) === one.rackOf(one.id));
+}
+
+/** Failures of regions and racks, and an operator who moves partitions meanwhile. */
 export const REGION_NEMESES: readonly Nemesis[] = [
   // Partitions move away and back. The returning member must not reuse state from its earlier stay.
   nemesis(
@@ -32,6 +37,23 @@ export const REGION_NEMESES: readonly Nemesis[] = [
     { loss: ['nothing', 'unsynced', 'sectors'], restartMs: [300, 2000, 5000] },
     (stage, { loss, restartMs }, prng) => {
       for (const process of pickRegion(stage, prng)) stage.crash(process, loss, restartMs);
+    },
+  ),
+  nemesis(
+    'lose-rack',
+    ['power'],
+    { loss: ['unsynced', 'sectors'], restartMs: [300, 2000] },
+    (stage, { loss, restartMs }, prng) => {
+      for (const process of pickRack(stage, prng)) stage.crash(process, loss, restartMs);
+    },
+  ),
+  nemesis(
+    'cut-rack',
+    ['partition'],
+    { durationMs: [400, 1500], silent: [true, false] },
+    (stage, { durationMs, silent }, prng) => {
+      const cut = pickRack(stage, prng).map(({ id }) => id);
+      isolate(stage, cut, 'both', durationMs, silent);
     },
   ),
   nemesis(

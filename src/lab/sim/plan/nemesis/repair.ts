@@ -204,6 +204,22 @@ export const REPAIR_NEMESES: readonly Nemesis[] = [
       if (elects) depose(cast, group);
     },
   ),
+  // The replica is cut off with its clients, so that its disk may have the only copy of a write. It starts once without that disk.
+  repairing(
+    'miss-mount',
+    { target: TARGETS, aloneMs: [100, 400], missingMs: [200, 500] },
+    function* (cast, { aloneMs, missingMs, target }) {
+      const { losses, stage } = cast;
+      if (!votes(stage.world.topology)) return;
+      const victim = yield* victimOf(cast, target);
+      isolate(stage, [victim.id], 'both', aloneMs, false);
+      yield elapsed(cast, aloneMs - POLL_MS);
+      if (!losses.mayLose([victim], null)) return;
+      losses.wipe(victim, 'nothing', 2);
+      yield elapsed(cast, missingMs);
+      if (losses.mayLose([victim], null)) losses.giveBack(victim, 2);
+    },
+  ),
   repairing(
     'crash-in-rebuild',
     {

@@ -145,11 +145,17 @@ export class DiskLosses implements Losses {
     );
   }
 
-  /** Whether no other replica holds one of this replica's partitions. */
+  /** Whether no other replica holds one of this replica's partitions, or need have its acknowledged writes. */
   #hasOnlyCopy(process: SimProcess): boolean {
     const { plan, view } = this.#options;
+    if (plan.knobs.writesAlone === true) return true;
     if (plan.placed?.perRegion === true && plan.placed.regions > 1) return false;
-    return view.record?.config.placement?.copies === 1 && view.groups.some((it) => view.holders(it).includes(process));
+    return view.record?.config.placement?.copies === 1 && this.#holdsPartition(process);
+  }
+
+  #holdsPartition(process: SimProcess): boolean {
+    const { view } = this.#options;
+    return view.groups.some((group) => view.holders(group).includes(process));
   }
 
   #add(process: SimProcess, group: GroupId | null, isLatent: () => boolean = () => false): void {
@@ -163,7 +169,8 @@ export class DiskLosses implements Losses {
     statistics.repair.wipes++;
     if (this.#hasOnlyCopy(process)) {
       statistics.repair.unmounts++;
-      this.#unmounted.set(process, process.folder);
+      // A replica without a partition may be replaced.
+      this.#unmounted.set(process, this.#holdsPartition(process) ? process.folder : null);
       stage.after(UNMOUNTED_MS, () => this.#unmounted.has(process) && this.giveBack(process, 2));
     }
     process.wipe();

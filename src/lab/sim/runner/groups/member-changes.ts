@@ -93,8 +93,15 @@ export class MemberChanges {
         (holders, at) => holders.length < SURVIVING_MIN && participantsOf(record, at).includes(id),
       ),
     );
-    if (isNeeded || (copies !== undefined && Math.min(copies, created) < SURVIVING_MIN)) this.#revive();
+    // Without its second rack a write quorum needs an operator, as in a group of two.
+    const needsRack = plan.knobs.racks !== undefined && plan.engine === 'semisync' && this.#leavesOneRack(this.dead);
+    if (isNeeded || needsRack || (copies !== undefined && Math.min(copies, created) < SURVIVING_MIN)) this.#revive();
     else stage.world.removeProcess(id);
+  }
+
+  #leavesOneRack(process: SimProcess): boolean {
+    const others = this.#options.stage.members().filter((each) => each !== process);
+    return new Set(others.map(({ id }) => process.rackOf(id))).size < 2;
   }
 
   *#change(order: MemberOrder, prng: Prng): Steps {

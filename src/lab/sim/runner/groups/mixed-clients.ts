@@ -1,4 +1,5 @@
 import { replicaOf } from '../../../../base/brand.js';
+import { writesAtQuorum } from '../../world/topology.js';
 import type { Prng } from '../../../../base/prng.js';
 import { keysOfCommand } from '../../../../commands/command-keys.js';
 import { Cluster } from '../../clients/mixed/cluster.js';
@@ -77,7 +78,7 @@ export function mixedClients(parts: ClientsOptions, mixed: MixedPlan): Clients {
       await converge();
       // Clients cannot tell which writes at level `one` the operator has given up. The checks of each group can.
       const isGivenUp = cluster.lostWrites.ranges.some(({ origin }) => parts.givenUp.has(replicaOf(origin)));
-      if (isGivenUp && plan.knobs.repairs !== true) return;
+      if (isGivenUp && !writesAtQuorum(plan.knobs)) return;
       const history = mixed.isCreated ? (view.record?.created ?? 0) : 0;
       workload.track('last', readBack(cluster, history, prng.fork('last reads')));
       await mustEnd('complete their final reads');

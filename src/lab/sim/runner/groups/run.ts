@@ -25,6 +25,7 @@ import { forwardTo } from '../../world/forward.js';
 import type { KeyspaceShape } from '../../world/group-names.js';
 import { createWorld } from '../../world/index.js';
 import { MIXED_KEYSPACE, type MixedKeyspace } from '../../world/options.js';
+import { writesAtQuorum } from '../../world/topology.js';
 import { Violation, type Observer, type SimProcess, type World } from '../../world/types.js';
 import { surviveDisasters } from '../disasters/disasters.js';
 import { Moments } from '../disasters/moments.js';
@@ -251,7 +252,7 @@ function keyspaceOf({ engine, knobs, leaderless, mixed, semisync }: Plan): Mixed
     engine,
     partitions,
     ...(copies !== undefined && { replicationFactor: copies }),
-    ...(knobs.repairs === true && leaderless !== undefined && { writes: 'quorum' }),
+    ...(writesAtQuorum(knobs) && leaderless !== undefined && { writes: 'quorum' }),
     ...(leaderless?.reads !== undefined && { reads: leaderless.reads }),
     ...(leaderless?.conflicts === 'merge' && { conflicts: 'merge' }),
     ...(semisync !== undefined && { writeQuorum: semisync.writeQuorum, promotion: semisync.promotion }),
