@@ -246,7 +246,11 @@ try {
   if (PARTS.includes('wipe')) {
     await cluster.kill('n2');
     cluster.wipe('n2');
-    rows.push(await measure('wipe', ['n2'], () => cluster.start('n2')));
+    const startEmpty = async (): Promise<void> => {
+      await cluster.start('n2');
+      if (['lww', 'causal'].includes(KEYSPACE.engine)) await cluster.admit('n2', 'n1');
+    };
+    rows.push(await measure('wipe', ['n2'], startEmpty));
   }
   if (PARTS.includes('return')) {
     await cluster.kill('n2');

@@ -9,6 +9,7 @@ import { runningClock } from '../../src/base/running-clock.js';
 import { connect, type ConnectOptions, type KvorumClient } from '../../src/client/client.js';
 import { loadTopology } from '../../src/config/load.js';
 import { startNode, type ReplicaNode } from '../../src/host/node.js';
+import { claimedDirectoryIn } from '../../src/replica/control/admission/claims.js';
 import { CALM, campaign, untilReady } from '../fixtures/calm.js';
 import { testDirectory } from '../fixtures/test-directory.js';
 import { PATIENCE_MS, retryUntil } from '../fixtures/until.js';
@@ -219,6 +220,16 @@ export class TestCluster {
   wipe(id: string): void {
     assert(!this.running.includes(this.replica(id)), 'a disk is wiped while no replica uses it');
     rmSync(join(this.dataDir, id), { recursive: true });
+  }
+
+  /** Acts as the operator who gives up the leaderless writes of the wiped `id`, once the warning at `peer` asks for that. */
+  async admit(id: string, peer: string): Promise<void> {
+    const client = this.client(peer);
+    await retryUntil('the admission', async () => {
+      const { warnings } = await client.status();
+      const directory = claimedDirectoryIn(warnings.find(({ name }) => name === 'replica_empty')?.detail ?? '');
+      return directory !== null && (await client.admitMember(id, directory).then(() => true));
+    });
   }
 
   /** A client that is closed with the cluster. */

@@ -176,7 +176,9 @@ t.test('a retired disk that returns revives no deleted key, and names the groups
   for (let count = 0; count < 8; count++) t.strictSame(await ask('n3', 'PUT', 'one', 'lone'), [200, 200]);
   await cluster.kill('n3');
   renameSync(dir, unmounted);
-  await cluster.startAll();
+  for (const id of ['n1', 'n2', 'n3']) await cluster.start(id);
+  await cluster.admit('n3', 'n1');
+  await cluster.ready();
   t.strictSame(await ask('n1', 'DELETE', 'all'), [200, 200]);
   await cluster.kill('n3');
   cluster.wipe('n3');

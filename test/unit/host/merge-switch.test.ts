@@ -47,6 +47,7 @@ t.test('declared keyspaces with siblings are switched replica by replica, and no
   });
   cluster.wipe('n3');
   await startWith('n3', SWITCHED);
+  await cluster.admit('n3', 'n1');
   await cluster.ready();
   await converged(cluster);
   for (const select of databases) await untilReplies(await talkTo(t, cluster, 'n3', select), { 'GET count': '13' });

@@ -183,7 +183,8 @@ export function missingPartitions(stopped: StoppedDirectory, plans: readonly Gro
   const absent = absentPartitions(stopped, records).filter(
     (each) => !(isUnfetchedChild(each) && hasOlderCopy(stopped, each)),
   );
-  const isEmpty = (group: GroupId): boolean => !stopped.groups.some((each) => each.group === group && hasData(each));
+  const isEmpty = (group: GroupId): boolean =>
+    !stopped.groups.some((each) => each.group === group && (each.engine === 'leaderless' || hasData(each)));
   const recorded = records.flatMap((record) =>
     groupsOfRecord(record).flatMap((_, partition) => {
       const holders = takenBack(record, stopped.self).assignment?.[partition];

@@ -37,9 +37,9 @@ export function liveGroups(stopped: StoppedDirectory, records: readonly PlacedRe
   );
 }
 
-/** Whether a stored group has an entry or a checkpoint. A compacted log without a checkpoint is damage, which opening reports. */
-export function hasData({ engine, log, mark }: StoppedGroup): boolean {
-  return engine === 'leaderless' || hasHistory(log, mark) || (log?.baseIndex ?? 0) > 0;
+/** Whether a leader-based group has an entry or a checkpoint. A compacted log without a checkpoint is damage, which opening reports. */
+export function hasData({ log, mark }: StoppedGroup): boolean {
+  return hasHistory(log, mark) || (log?.baseIndex ?? 0) > 0;
 }
 
 export function absentPartitions(

@@ -119,6 +119,7 @@ t.test('a chain ends if the cluster has lost a write that the archive has', asyn
   await cluster.wipe('n1');
   cluster.isolate('n1', false);
   await cluster.start('n1');
+  await cluster.admit('n1');
   await cluster.ready();
   await cluster.sleep(3000);
   t.strictSame([await archived.valuesAt(atMs), await archived.valuesAt(Infinity)], [['lost=v'], []]);

@@ -161,6 +161,7 @@ t.test('the system group stays when its last voting keyspace is deleted, also fo
   t.type(await cluster.until('the restart', () => cluster.failures.pop()), RestartToRepair);
   t.not(router.access.missing, null);
   const { replica } = await cluster.restart('n3', edited);
+  await cluster.admit('n3');
   await cluster.ready();
   t.strictSame([replica.system?.member.caughtUp, replica.repair.isReplacement], [true, true]);
   t.strictSame(cluster.failures, []);

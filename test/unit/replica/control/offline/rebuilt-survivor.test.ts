@@ -28,6 +28,7 @@ for (const engine of ['raft', 'semisync', 'lww'] as const) {
       }
       await cluster.wipe('n3');
       await cluster.start('n3');
+      if (engine === 'lww') await cluster.admit('n3');
       await cluster.ready();
       await cluster.sleep(5000);
       await cluster.stopAll();

@@ -14,6 +14,7 @@ for (const keyspace of ['~system', 'default', 'feed', 'created']) {
     await cluster.sleep(2000);
     await cluster.wipe('n3');
     await cluster.start('n3');
+    await cluster.admit('n3');
     await cluster.ready();
     t.equal(await put(cluster, 'n3', 'default', 'k'), 'ok');
     await cluster.sleep(2000);

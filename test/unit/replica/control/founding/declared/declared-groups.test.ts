@@ -19,5 +19,6 @@ void t.test('keyspaces that one topology adds begin on all voters, and outlast t
   await start(cluster, 'n3', first);
   await cluster.wipe('n1');
   await start(cluster, 'n1', first);
+  await cluster.admit('n1');
   for (const id of THREE) for (const name of Object.keys(ALL)) await holds(cluster, id, name);
 });
