@@ -246,9 +246,9 @@ try {
   if (PARTS.includes('wipe')) {
     await cluster.kill('n2');
     cluster.wipe('n2');
-    const startEmpty = async (): Promise<void> => {
-      await cluster.start('n2');
-      if (['lww', 'causal'].includes(KEYSPACE.engine)) await cluster.admit('n2', 'n1');
+    const startEmpty = (): void => {
+      cluster.start('n2');
+      if (['lww', 'causal'].includes(KEYSPACE.engine)) void cluster.admit('n2', 'n1');
     };
     rows.push(await measure('wipe', ['n2'], startEmpty));
   }

@@ -107,6 +107,22 @@ export class SeverableCluster {
     rmSync(join(this.#options.folder, 'data', id), { recursive: true });
   }
 
+  /** Admits the empty directory of a wiped replica at `peer`, once its readiness check asks for that. */
+  async admit(id: Id, peer: Id): Promise<void> {
+    const url = (at: Id, path: string): string => `http://${HOST}:${this.port(at, 'http')}${path}`;
+    const attempt = async (): Promise<boolean> => {
+      const checks = await (await fetch(url(id, '/readyz'))).text();
+      const directory = /member admit \S+ (\w+)/.exec(checks)?.[1];
+      const request = {
+        method: 'POST',
+        headers: { 'content-type': 'application/json' },
+        body: JSON.stringify({ directory }),
+      };
+      return directory !== undefined && (await fetch(url(peer, `/admin/members/${id}/admit`), request)).ok;
+    };
+    await this.until(`${id} is admitted`, attempt);
+  }
+
   /** The processor time of all replicas so far. */
   get cpuSeconds(): number {
     return [...this.#running.values()].reduce((sum, { pid = 0 }) => sum + processorUs(pid), this.#endedUs) / 1e6;
