@@ -51,10 +51,11 @@ export class AwaitedPushes {
     return [...settled.values()];
   }
 
-  /** True if the write has to wait until those clients are served. One without keys, such as EXEC, may change any key. */
+  /** True if the command has to wait until those clients are served. One without keys, such as EXEC, may use any key. */
   hold(keyspace: string, command: RespCommand, request: Request): boolean {
     if (isPush(command)) return this.#bytes > BYTES_MAX;
-    const { keys } = accessRequestOf(command, request);
+    const { keys, mayUseAnyKey } = accessRequestOf(command, request);
+    if (mayUseAnyKey) return true;
     const pushed = new Set(this.#pushes.flatMap((push) => (push.keyspace === keyspace ? push.key : [])));
     return keys?.some((key) => pushed.has(key)) ?? true;
   }

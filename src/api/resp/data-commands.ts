@@ -200,7 +200,7 @@ export class DataCommands implements Started {
     const { keyspace, replies } = this.#connection;
     const followsWatch = replies.pending > 0 && replies.slots.isOpen(this.#watchSlot);
     if (followsWatch && command.name !== 'watch') return 'pending-watch';
-    if (this.awaitsWakeUps()) return 'woken-clients';
+    if (this.awaitsWakeUps() || (this.#pushes !== null && this.awaitsPeers(command))) return 'woken-clients';
     return replies.pendingWrites > 0 && this.#writesTo !== keyspace ? 'pending-writes' : null;
   }
 
@@ -224,11 +224,12 @@ export class DataCommands implements Started {
     return false;
   }
 
-  /** True if a write has to wait until blocked clients have got what the connection has pushed. */
+  /** True if a data command has to wait until blocked clients have got what the connection has pushed. */
   awaitsPeers(command: RespCommand): boolean {
     const { keyspace, request } = this.#connection;
-    if (this.#pushes === null || (command.kind !== 'write' && !command.flags.includes('write'))) return false;
-    return this.#pushes.hold(keyspace.name, command, request);
+    if (this.#pushes === null) return false;
+    const usesKeys = command.kind === 'read' || command.kind === 'write' || command.flags.includes('write');
+    return usesKeys && this.#pushes.hold(keyspace.name, command, request);
   }
 
   /** Holds the replies of pushes until the blocked clients are served, since any client may then remove the elements. */

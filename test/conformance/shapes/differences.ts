@@ -132,6 +132,10 @@ export const DIFFERENCES: readonly Difference[] = [
     same: failsWith(/^-ERR .*(Idle times are not known in|not (offered|allowed) inside a) transaction/),
   },
   {
+    commands: 'eval evalsha fcall',
+    text: 'After a push to a key outside `KEYS`, the next command may run before a blocked client is served.',
+  },
+  {
     commands: 'watch',
     text: 'Reads, claims and acknowledgements of a consumer group are writes, so they abort a `WATCH` of the stream.',
     omits: ([, key = '']) => key.includes('stream'),

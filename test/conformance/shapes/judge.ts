@@ -1,4 +1,5 @@
 /** Compares the transcript of a session on Kvorum with that on a reference, under the table of differences. */
+import { CALLS } from '../../../src/commands/table.js';
 import type { Words } from '../../fixtures/call-commands.js';
 import { encoded, withShortestDoubles, type Tree } from '../../fixtures/compare-types.js';
 import { DIFFERENCES, type Difference } from './differences.js';
@@ -21,7 +22,9 @@ export function rowsOf({ traits }: Shape, names: readonly string[] | null): read
 /** The row that permits the refusal of a whole request; undefined if the answer is no such refusal. */
 export function refusalOf(shape: Shape, request: Request, answer: Answer | undefined): Difference | undefined {
   if (answer === undefined) return undefined;
-  const [only] = request.way === 'transaction' && request.commands.length === 1 ? answer.reply.items : [];
+  // The refusal of a transaction's only data command is an element of the reply.
+  const ofData = answer.reply.items.filter((_, at) => CALLS.has(request.commands[at]?.[0] ?? ''));
+  const [only] = request.way === 'transaction' && ofData.length === 1 ? ofData : [];
   const reply = only ?? answer.reply;
   if (!isFailure(reply)) return undefined;
   const errors = [reply, ...answer.errors];

@@ -142,6 +142,11 @@ class SessionDraw {
     if (kind <= 3) return only(pick(this.#prng, ['waiter1', 'waiter2'] as const), mayBlock);
     if (kind <= 5) return this.#watched();
     const requests = this.#times(1, kind < 20 ? 8 : 1, () => this.#request());
+    // Nothing waits for the clients that a script wakes through a key that it has not declared.
+    const undeclared = requests.findIndex(({ sent }) =>
+      sent.some(([name = '', , keys]) => name in RUNNERS && keys === '0'),
+    );
+    if (undeclared !== -1) requests.length = undeclared + 1;
     return [{ by: pick(this.#prng, ['first', 'first', 'second'] as const), requests }];
   }
 }
