@@ -73,7 +73,8 @@ export class KeyspaceQueues implements CallHost {
       // A local queue is served in the turn that applies the write. A remote one hears of the write later.
       if (!isPending && !queue.isRemote) continue;
       for (const call of queue.nextInLine(supply ?? 1)) {
-        const isOffered = call.demand > 0 && (supply !== null || queue.isRemote) && !this.runtime.isPaused;
+        // An attempt on a guess could find nothing, and a later call would meanwhile take the next push.
+        const isOffered = call.demand > 0 && supply !== null && !this.runtime.isPaused;
         if (isOffered) call.onOffer(queue);
         if (call.demand === 0) unserved.add('readers');
         else if (supply === null || call.hasDestination) unserved.add('takers');
