@@ -2,7 +2,7 @@
 import dns, { type LookupAddress } from 'node:dns';
 import type { LookupFunction } from 'node:net';
 import { callbackify } from 'node:util';
-import { clearTimeout, setTimeout } from './timers.js';
+import { clearTimeout, performance, setTimeout } from './timers.js';
 
 /** Node gives up each address of a name but the last after this long. Its default, 250 ms, is below a distant round trip. */
 export const ADDRESS_ATTEMPT_MS = 1000;
@@ -14,18 +14,21 @@ const NAMES_MAX = 1024;
 type Addresses = LookupAddress[];
 
 const running = new Map<string, Promise<Addresses>>();
-const known = new Map<string, Addresses>();
+/** A slow answer is reused for as long as it took: a process cannot exit while it waits for the next one. */
+const known = new Map<string, { readonly addresses: Addresses; readonly reusedUntilMs: number }>();
 
 /** Looks a name up, or joins the look-up that is running. The answer is kept, even if no connection waits for it any more. */
 export function lookUp(name: string): Promise<Addresses> {
   let answer = running.get(name);
   if (answer !== undefined) return answer;
+  const startMs = performance.now();
   answer = new Promise<Addresses>((resolve, reject) => {
     dns.lookup(name, { all: true, hints: dns.ADDRCONFIG }, (error, addresses) => {
       if (error === null || error.code === 'ENOTFOUND') known.delete(name);
       if (error !== null) return reject(error);
       if (known.size >= NAMES_MAX) known.clear();
-      known.set(name, addresses);
+      const tookMs = performance.now() - startMs;
+      known.set(name, { addresses, reusedUntilMs: tookMs > LOOKUP_WAIT_MS ? startMs + 2 * tookMs : 0 });
       resolve(addresses);
     });
   }).finally(() => running.delete(name));
@@ -36,7 +39,8 @@ export function lookUp(name: string): Promise<Addresses> {
 /** The addresses of a name; its last ones if the name servers are slow or fail. */
 function addressesOf(name: string): Promise<Addresses> {
   return new Promise((resolve, reject) => {
-    const last = known.get(name);
+    const { addresses: last, reusedUntilMs = 0 } = known.get(name) ?? {};
+    if (last !== undefined && performance.now() < reusedUntilMs) return resolve(last);
     const timer = last && setTimeout(() => resolve(last), LOOKUP_WAIT_MS);
     lookUp(name)
       .then(resolve, (error: Error) => (last !== undefined && known.has(name) ? resolve(last) : reject(error)))
