@@ -46,7 +46,7 @@ t.test('as a dependency it takes a name of its own, and it can listen on IPv6', 
   const manifests = await new Helm(testDirectory(t)).render(EVERYTHING, OWN_SECRETS, values);
   t.notMatch(JSON.stringify(manifests), /\bkv\b/);
   const { topology } = loadTopology({ text: find(manifests, 'ConfigMap', 'store-topology').data['topology.yaml'] });
-  t.hasStrict(topology.replicas[0], { id: 'store-0', peer: { listen: { host: '::' } } });
+  t.hasStrict(topology.replicas[0], { id: 'store-0', peer: { listen: { host: '*' } } });
 });
 
 t.test("its Service can keep a client's connections together", WITH_HELM, async (t) => {
