@@ -153,6 +153,7 @@ export const LONG_FILES: readonly string[] = [
   'sim/tracking',
   'sim/woken-machine',
   'unit/api/resp/commands/scripts',
+  'unit/host/subscriber-gaps',
   'unit/transfer/archive/s3-servers',
   'unit/client/ranges',
   'unit/client/watch-placed',

@@ -94,7 +94,8 @@ t.test('the history is charged for the edited pages, whatever is read, and bound
   }
   t.strictSame([...read], [0x80]);
   const joined = (): Uint8Array | undefined => history.at(history.last)[0]?.item?.source;
-  t.strictSame([history.first, joined() === joined()], [1, false], 'all are retained, and keep no joined bytes');
+  if (!t.equal(history.first, 1, 'all revisions are retained')) return;
+  t.equal(joined() === joined(), false, 'a revision keeps no joined bytes');
   t.ok(Buffer.from(joined() ?? []).equals(machine.reader.get('k')?.source ?? bytes('')));
   for (let key = 0; key < 10; key++) {
     edit(`setrange k${key} ${MIB} x`);
