@@ -164,10 +164,11 @@ export class CommitChecks implements Observer {
   }
 
   /** Checks that an acknowledged write has reached the disks of W + 1 racks, or of all racks that its members have. */
-  #checkRacks(process: SimProcess, { member }: EngineState, node: Node): void {
+  #checkRacks(process: SimProcess, { core, member }: EngineState, node: Node): void {
     const { histories, processes } = this.#facts;
-    const { index, membership } = member.memberships.latest;
-    const members = node.members ?? (index === 0 ? membership.voters : []);
+    // No entry names the founders, which the member shows until the first change.
+    const hasChanged = Boolean(core.quorumAt(core.lastIndex).members);
+    const members = node.members ?? (hasChanged ? [] : member.memberships.latest.membership.voters);
     const racksOf = (ids: readonly ReplicaId[]): number => new Set(ids.map((id) => process.rackOf(id))).size;
     const needed = Math.min(histories.neededFor(node) + 1, racksOf(members));
     const holders = [...processes.keys()].filter((each) => this.#facts.everHeld(each, node));

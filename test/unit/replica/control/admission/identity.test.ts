@@ -102,6 +102,7 @@ t.test('an empty directory at another address waits for `member admit`, unless i
 
   await cluster.wipe('n3');
   await cluster.start('n3', withPorts(1, 2, 23));
+  await cluster.admit('n3');
   await cluster.ready();
   t.equal(cluster.node('n3').replica.repair.isReplacement, true);
   t.strictSame(cluster.failures, []);
