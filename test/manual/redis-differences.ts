@@ -4,8 +4,8 @@ import { withGeneratedPart } from './generated-part.js';
 
 const HEADINGS: readonly (readonly [Trait | undefined, string])[] = [
   [undefined, 'In every keyspace:'],
-  ['partitions', 'With [partitions](partitions.md):'],
-  ['merging', 'In a [merging keyspace](regions.md):'],
+  ['partitions', 'With [partitions](docs/partitions.md):'],
+  ['merging', 'In a [merging keyspace](docs/regions.md):'],
   ['semisync', 'In a `semisync` keyspace without partitions:'],
 ];
 
@@ -17,7 +17,7 @@ export function generateDifferenceDocs(page: string): string {
       const names = commands?.split(' ').map((name) => `\`${name.toUpperCase()}\``);
       return names === undefined ? `- ${text}` : `- ${names.join(', ')}: ${text}`;
     });
-    return ['', heading, '', ...items];
+    return ['', heading.replace('](docs/', ']('), '', ...items];
   });
   return withGeneratedPart(page, 'the table of the differential test', lines.slice(1));
 }

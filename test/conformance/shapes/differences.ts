@@ -163,7 +163,7 @@ export const DIFFERENCES: readonly Difference[] = [
   },
   {
     where: 'merging',
-    text: 'A request with a command that [needs one order of all writes](regions.md) is refused, and so is the transaction behind a `WATCH`.',
+    text: 'A request with a command that needs one order of all writes is refused, and so is the transaction behind a `WATCH`.',
     refusal: /unsupported_by_engine|a WATCH before it has failed/,
   },
   {
