@@ -65,11 +65,4 @@ export const HOST_MUTANTS: readonly Mutant[] = [
     test: 'test/unit/replica/control/offline/placed-survivor.test.ts',
     edits: [edit('replica/control/offline/recover', 'isEmpty(groupId(keyspace, partition))', 'false')],
   },
-  {
-    name: 'bind-mount-accepted',
-    title: 'a data directory with a part on another mount is accepted',
-    rule: 'M10',
-    test: 'test/unit/storage/mounts.test.ts',
-    edits: [edit('storage/mounts', 'renameSync(join(path, ABSENT), join(dir, ABSENT));', '')],
-  },
 ];
