@@ -63,7 +63,7 @@ class LapsedCluster {
     await this.cluster.ready();
   }
 
-  /** Stops the whole cluster, and starts it with this release. A replica is restarted if it asks for that. */
+  /** Stops the whole cluster, and starts it with this release. A replica is restarted or admitted if it asks for that. */
   async upgrade(third = EDITED): Promise<void> {
     const { cluster } = this;
     const setupOf = (id: string) => ({ ...(id === 'n3' ? third : EDITED), note: undefined });
@@ -74,9 +74,12 @@ class LapsedCluster {
       await cluster.start(id, setupOf(id));
     }
     await cluster.sleep(5000);
-    if (cluster.failures[0] instanceof RestartToRepair) {
-      cluster.failures.shift();
-      await cluster.restart('n3', setupOf('n3'));
+    for (let step = 0; step < 2; step++) {
+      if (cluster.failures[0] instanceof RestartToRepair) {
+        cluster.failures.shift();
+        await cluster.restart('n3', setupOf('n3'));
+      } else if (cluster.node('n3').replica.repair.status().waitsBecause !== null) await cluster.admit('n3');
+      else return;
       await cluster.sleep(5000);
     }
   }
