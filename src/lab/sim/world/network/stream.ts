@@ -14,6 +14,7 @@ const TORN_ONE_OF = 16;
 interface Segment {
   readonly chunk: Buffer | null;
   readonly corrupted: boolean;
+  readonly isRetransmitted?: boolean;
 }
 
 const END: Segment = { chunk: null, corrupted: false };
@@ -30,6 +31,8 @@ export class SimStream implements ByteStream {
   readonly #host: Host;
   readonly #path: Path;
   readonly #queue: Segment[] = [];
+  /** The segments that a cut has dropped, and that precede the next one to arrive. */
+  readonly #retransmitted: Segment[] = [];
   #handlers: StreamHandlers | null = null;
   #open = true;
   #ended = false;
@@ -64,18 +67,18 @@ export class SimStream implements ByteStream {
   }
 
   write(buffers: readonly Uint8Array[]): void {
-    const { network, isAlive } = this.#host;
+    const { network, isAlive, isRetransmitted } = this.#host;
     if (!this.#open || this.#ended || !isAlive) return;
     const { faults, prng, stats } = network;
     const chunk = Buffer.concat(buffers);
     const isHandshake = ++this.#writes === 1 || !this.dialled;
-    if (happens(prng, faults.loss) && !this.#host.isRetransmitted) {
+    if (happens(prng, faults.loss) && !isRetransmitted) {
       stats.lost++;
       return;
     }
     const corrupted = happens(prng, faults.corrupt);
     if (corrupted) stats.corrupted++;
-    const sent = { chunk: corrupted ? withFlippedByte(chunk, prng) : chunk, corrupted };
+    const sent = { chunk: corrupted ? withFlippedByte(chunk, prng) : chunk, corrupted, isRetransmitted };
     this.#send(sent, !isHandshake && happens(prng, faults.reorder) && !this.#host.keepsOrder);
     if (isHandshake || this.#host.keepsOrder || !happens(prng, faults.duplicate)) return;
     stats.copied++;
@@ -146,14 +149,16 @@ export class SimStream implements ByteStream {
     const bytes = segment.chunk?.length ?? 0;
     if (this.#path.cut !== 'none') {
       this.#bytes -= bytes;
-      network.stats.lost++;
+      if (segment.isRetransmitted === true) this.#retransmitted.push(segment);
+      else network.stats.lost++;
     } else if (other.#host.isReplaced) {
       // The peer's process has restarted and does not know this connection.
       network.carry(this.remote, this.#host.id, () => this.fail('ECONNRESET'));
     } else {
+      const segments = [...this.#retransmitted.splice(0), segment];
       other.#host.run(() => {
         this.#bytes -= bytes;
-        other.#take(segment);
+        for (const each of segments) other.#take(each);
       });
     }
   }
