@@ -72,6 +72,7 @@ export function assembleReplica(options: AssemblyOptions): Assembly {
   try {
     const replica = createReplica(options, space, pubsub);
     pubsub.onProgress = replica.keepAlive;
+    pubsub.followsStall = () => replica.followsStall;
     options.onReplica?.(replica);
     // Without pub/sub, the wrapper is never started, and so reaches no peer.
     const links = replica.transport;

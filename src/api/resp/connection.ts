@@ -657,7 +657,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     if (this.#holds > 0 || this.#unannounced !== null) return true;
     if (!this.#isAnnouncementDue) return false;
     this.#isAnnouncementDue = false;
-    if (this.server.pubsub.peers?.whenKnown(() => this.#onAnnounced()) !== true) return false;
+    if (this.server.pubsub.peers?.whenKnown(() => this.#onAnnounced(), this.subscriber) !== true) return false;
     this.#unannounced = this.replies.out.takeCopy();
     return true;
   }

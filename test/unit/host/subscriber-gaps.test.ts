@@ -41,7 +41,7 @@ async function start(t: Test) {
 }
 
 t.test('a broken link closes only the subscribers of a lost message', async (t) => {
-  const { closedAfter, cluster, connect, heard, publisher } = await start(t);
+  const { closedAfter, cluster, heard, publisher } = await start(t);
   await publisher.ask('PUBLISH plain before');
   cluster.network.drop('n1', 'n3');
   await publisher.ask(SCRIPT, 'SET key 1');
@@ -56,11 +56,41 @@ t.test('a broken link closes only the subscribers of a lost message', async (t) 
   cluster.network.cut('n1', 'n3');
   await publisher.ask('PUBLISH plain unsent');
   await cluster.sleep(10);
-  const later = connect('n3');
-  await later.ask('SUBSCRIBE plain');
+  const later = { onDelivery: () => undefined, onGap: () => t.fail('the subscription is younger than the message') };
+  cluster.node('n3').pubsub.subscribe('channel', 'plain', later);
   cluster.network.heal('n1', 'n3');
   await publisher.ask('PUBLISH other x');
-  t.strictSame([await closedAfter(2000), later.isClosed], [['plain', 'pattern', 'shard'], false]);
+  t.strictSame(await closedAfter(2000), ['plain', 'pattern', 'shard']);
+});
+
+t.test('a subscriber that a running peer has not acknowledged is closed when that peer returns', async (t) => {
+  const { closedAfter, cluster, connect, publisher } = await start(t);
+  const subscribe = async (channel: string): Promise<ScriptClient> => {
+    const client = connect('n3');
+    await client.ask(`SUBSCRIBE ${channel}`);
+    return client;
+  };
+  cluster.network.pause('n2', true);
+  const [late, later, ofSentinel] = [await subscribe('a'), await subscribe('b'), await subscribe('+sdown')];
+  await connect('n2').ask('PUBLISH a lost', 'PUBLISH b lost');
+  cluster.network.pause('n2', false);
+  t.strictSame(
+    [await closedAfter(2000), late.isClosed, later.isClosed, ofSentinel.isClosed],
+    [[], true, true, false],
+    'a late peer',
+  );
+
+  cluster.network.cut('n3', 'n1');
+  const unsent = await subscribe('c');
+  await publisher.ask('PUBLISH c lost');
+  await cluster.sleep(2000);
+  cluster.network.heal('n3', 'n1');
+  t.strictSame([await closedAfter(2000), unsent.isClosed], [[], true], 'a link that is broken in one direction');
+
+  await cluster.stop('n2');
+  const spared = await subscribe('d');
+  await cluster.start('n2');
+  t.strictSame([await closedAfter(2000), spared.isClosed], [[], false], 'a peer that was not running');
 });
 
 t.test('a full send queue closes the subscribers of the dropped messages, before a later one', async (t) => {

@@ -4,7 +4,7 @@ import type { Scheduler } from '../../../base/scheduler.js';
 import type { PublishReport } from '../../../engines/messages.js';
 import { BACKLOG_MS } from './backlog.js';
 import { textOf } from './codec.js';
-import type { PubSub } from './pubsub.js';
+import type { PubSub, Subscriber } from './pubsub.js';
 import type { SubscriptionKind } from './subscriptions.js';
 
 /** The time after the loss of a link in which the peer's last report arrives, or a dial shows that its process has ended. */
@@ -24,6 +24,10 @@ interface Source {
   /** Whether the peer has sent messages, or keyspace events, of which no other replica has a copy. */
   hasSentMessages: boolean;
   hasSentEvents: boolean;
+  /** Whether the peer may know subscriptions of this replica. Until then it sends every message. */
+  isInformed: boolean;
+  /** The subscribers that were confirmed without the peer's acknowledgement; null for none. */
+  unacknowledged: WeakSet<Subscriber> | null;
   /**
    * - `lost`: the link has just closed.
    * - `cut`: this process or a later one may have run without the link, and have published anything.
@@ -35,7 +39,7 @@ interface Source {
 }
 
 export interface GapsOptions {
-  readonly pubsub: Pick<PubSub, 'onGap' | 'onGapIn'>;
+  readonly pubsub: Pick<PubSub, 'followsStall' | 'onGap' | 'onGapIn' | 'onGapOf'>;
   readonly scheduler: Pick<Scheduler, 'after'>;
   /** The peers that belong to the cluster. */
   peers(): readonly { readonly peer: ReplicaId; readonly connected: boolean }[];
@@ -63,7 +67,7 @@ export class Gaps {
 
   #add(peer: ReplicaId, startNumber: number | undefined, state: Source['state']): Source {
     const unused = { heardId: 0, doubtfulDials: 0, hasSentMessages: false, hasSentEvents: false, stopTimer: null };
-    const source = { startNumber, state, ...unused };
+    const source = { startNumber, state, isInformed: false, unacknowledged: null, ...unused };
     this.#sources.set(peer, source);
     return source;
   }
@@ -82,11 +86,33 @@ export class Gaps {
     const { pubsub } = this.#options;
     const { heardId } = source;
     source.heardId = lastId;
-    if (isLast) source.state = 'left';
+    if (isLast) {
+      source.state = 'left';
+      this.#judgeUnacknowledged(source);
+    }
     if (unlisted !== null && unlisted.id > heardId) pubsub.onGap(ANY, unlisted.ageMs);
     if (skippedEvents !== null && skippedEvents.id > heardId) pubsub.onGap(mayCarryEvents, skippedEvents.ageMs);
     for (const { last, name, shard } of channels)
       if (last !== null && last.id > heardId) pubsub.onGapIn(shard ? 'shard' : 'channel', textOf(name), last.ageMs);
+  }
+
+  /** Notes a confirmed subscription that the peer may not know, and for which it would send nothing. */
+  onUnacknowledged(peer: ReplicaId, subscriber: Subscriber): void {
+    const source = this.#sources.get(peer);
+    if (source?.isInformed !== true || source.state === 'ended' || source.state === 'left') return;
+    (source.unacknowledged ??= new WeakSet()).add(subscriber);
+  }
+
+  onAcknowledged(peer: ReplicaId): void {
+    const source = this.#sources.get(peer);
+    if (source !== undefined) this.#judgeUnacknowledged(source);
+  }
+
+  /** Runs when the peer is back or gone, so that the client's next subscription does not meet the same doubt. */
+  #judgeUnacknowledged(source: Source): void {
+    const { unacknowledged } = source;
+    source.unacknowledged = null;
+    if (unacknowledged !== null) this.#options.pubsub.onGapOf(unacknowledged);
   }
 
   /** The peer's report follows, once its own link is up. */
@@ -96,12 +122,16 @@ export class Gaps {
     source.stopTimer?.();
     source.state = 'linked';
     source.doubtfulDials = 0;
+    source.isInformed = true;
+    this.#judgeUnacknowledged(source);
   }
 
   onPeerDown(peer: ReplicaId, reason: string): void {
     const source = this.#sources.get(peer);
     if (source === undefined) return;
-    const { scheduler } = this.#options;
+    const { pubsub, scheduler } = this.#options;
+    // During the stall the peer may have lost the link first, and have published afterwards.
+    if (pubsub.followsStall()) source.hasSentMessages = source.hasSentEvents = true;
     if (source.state !== 'left') source.state = reason === 'silent' ? 'cut' : 'lost';
     source.stopTimer?.();
     source.stopTimer = scheduler.after(VERDICT_MS, () => {
@@ -123,6 +153,7 @@ export class Gaps {
 
   /** The process may have answered a PUBLISH without sending the message, but not its first one (PubSubPeers.isIntroducing). */
   #onEnded(source: Source): void {
+    this.#judgeUnacknowledged(source);
     const { hasSentEvents, hasSentMessages } = source;
     source.hasSentEvents = source.hasSentMessages = false;
     const mayHaveMissed = (kind: SubscriptionKind, name: string): boolean =>

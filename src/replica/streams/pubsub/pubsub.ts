@@ -32,15 +32,17 @@ export interface Subscriber {
 /** Messages and deliveries between two progress reports: a few milliseconds. */
 const PROGRESS_STEPS = 1024;
 
+const crossesLinks = (name: string): boolean => !isSentinelEvent(name) && name !== INVALIDATION_CHANNEL;
+
 /** The other replicas, as pub/sub sees them. */
 export interface PubSubPeers {
   /** Called when a client of this replica has subscribed or unsubscribed. */
   onSubscriptions(): void;
   /**
    * Calls `done` in a later turn, once the connected peers know the current subscriptions. Returns false, without
-   * calling it, if there is no peer to wait for.
+   * calling it, if there is no peer to wait for. If a peer does not answer, `subscriber` is told of a gap later.
    */
-  whenKnown(done: () => void): boolean;
+  whenKnown(done: () => void, subscriber: Subscriber): boolean;
   /** Like `whenKnown`, once the messages that were sent so far have arrived. */
   whenDelivered(done: () => void): boolean;
   /** True if a peer is being sent its first plain message. Once that has arrived, the peer knows that a crash here may lose others. */
@@ -62,6 +64,8 @@ export class PubSub {
   count = 0;
   /** Called during long runs of `publish`: the 100,000 messages of one script are published in one turn. */
   onProgress: (() => void) | null = null;
+  /** Whether the replica's thread has just stood still. */
+  followsStall = (): boolean => false;
   readonly backlog: MessageBacklog;
   readonly events: KeyspaceEvents;
   readonly delivered = new DeliveredPositions();
@@ -146,7 +150,6 @@ export class PubSub {
 
   /** Reports a gap to the subscribers of the selected names that have subscribed at least `ageMs` ago. */
   onGap(isChosen: (kind: SubscriptionKind, name: string) => boolean, ageMs = 0): void {
-    const crossesLinks = (name: string): boolean => !isSentinelEvent(name) && name !== INVALIDATION_CHANNEL;
     this.#reportGap([...this.subscriptions.here((kind, name) => crossesLinks(name) && isChosen(kind, name))], ageMs);
   }
 
@@ -157,6 +160,11 @@ export class PubSub {
       here.map(({ subscribers }) => subscribers),
       ageMs,
     );
+  }
+
+  onGapOf(chosen: WeakSet<Subscriber>): void {
+    for (const subscribers of this.subscriptions.here((_kind, name) => crossesLinks(name)))
+      for (const subscriber of subscribers.keys()) if (chosen.delete(subscriber)) subscriber.onGap?.();
   }
 
   #reportGap(subscriptions: readonly ReadonlyMap<Subscriber, number>[], ageMs: number): void {

@@ -13,7 +13,7 @@ import {
   type PublishedBody,
 } from './codec.js';
 import { Gaps } from './gaps.js';
-import type { PubSub, PubSubPeers } from './pubsub.js';
+import type { PubSub, PubSubPeers, Subscriber } from './pubsub.js';
 import type { Losses } from './recent.js';
 import type { SubscribedName } from './subscriptions.js';
 
@@ -284,6 +284,7 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
     if (acknowledged > 0) {
       lane.acknowledged = acknowledged;
       lane.isLate = false;
+      this.#gaps.onAcknowledged(from);
       this.#release();
     }
   }
@@ -305,8 +306,18 @@ export class PubSubTransport extends WrappedTransport implements PubSubPeers {
     });
   }
 
-  whenKnown(done: () => void): boolean {
-    return this.#await(null, done);
+  whenKnown(done: () => void, subscriber: Subscriber): boolean {
+    const sequence = this.#sequence + 1;
+    const onConfirmed = (): void => {
+      for (const peer of [...this.#lost, ...this.#lanes.keys()])
+        if ((this.#lanes.get(peer)?.acknowledged ?? 0) < sequence) this.#gaps.onUnacknowledged(peer, subscriber);
+    };
+    const waits = this.#await(null, () => {
+      onConfirmed();
+      done();
+    });
+    if (!waits) onConfirmed();
+    return waits;
   }
 
   whenDelivered(done: () => void): boolean {

@@ -1,6 +1,7 @@
 import t from 'tap';
 import { replicaId } from '../../../../../src/base/brand.js';
 import { Gaps } from '../../../../../src/replica/streams/pubsub/gaps.js';
+import { PubSub } from '../../../../../src/replica/streams/pubsub/pubsub.js';
 
 const PEER = replicaId('n2');
 
@@ -11,10 +12,25 @@ for (const [what, dials, expected] of [
 ] as const) {
   t.test(`the first process of a peer connects after ${what}`, async (t) => {
     let reported = 0;
-    const pubsub = { onGap: () => void reported++, onGapIn: () => t.fail('no channel is known') };
+    const pubsub = Object.assign(new PubSub(), { onGap: () => void reported++ });
     const gaps = new Gaps({ pubsub, scheduler: { after: () => () => undefined }, peers: () => [] });
     for (const isAbsent of dials) gaps.onDialFailed(PEER, isAbsent);
     gaps.onHandshake(PEER, 7);
     t.equal(reported, expected);
+  });
+}
+
+for (const followsStall of [false, true]) {
+  t.test(`a peer that has sent nothing crashes ${followsStall ? 'during' : 'without'} a stall`, async (t) => {
+    let reported = 0;
+    const pubsub = new PubSub();
+    pubsub.followsStall = () => followsStall;
+    pubsub.subscribe('channel', 'c', { onDelivery: () => undefined, onGap: () => void reported++ });
+    const gaps = new Gaps({ pubsub, scheduler: { after: () => () => undefined }, peers: () => [] });
+    gaps.onHandshake(PEER, 7);
+    gaps.onPeerDown(PEER, 'connection_lost');
+    gaps.onDialFailed(PEER, true);
+    gaps.onHandshake(PEER, 8);
+    t.equal(reported, Number(followsStall));
   });
 }

@@ -167,7 +167,7 @@ t.test('a replica that does not keep up misses messages, and learns of subscript
 function subscribed({ pubsub, transport }: Node, name: string, listener = new Listener()): Promise<void> {
   pubsub.subscribe('channel', name, listener);
   return new Promise((resolve) => {
-    if (!transport.whenKnown(resolve)) resolve();
+    if (!transport.whenKnown(resolve, listener)) resolve();
   });
 }
 
