@@ -45,19 +45,19 @@ export const DIFFERENCES: readonly Difference[] = [
   // These differ only by the rows about all commands.
   {
     commands: `ping echo select quit reset readonly readwrite get mget strlen getrange substr lcs setex psetex setnx getset
-      getdel delifeq getex mset msetnx msetex append setrange incr decr incrby decrby incrbyfloat setbit getbit
+      getdel delifeq getex mset msetnx append setrange incr decr incrby decrby incrbyfloat setbit getbit
       bitcount bitpos bitop bitfield bitfield_ro del unlink exists touch type rename renamenx expire pexpire expireat
       pexpireat persist hset hmset hsetnx hdel hincrby hincrbyfloat hget hmget hexists hstrlen hlen hexpire hpexpire
       hexpireat hpexpireat hpersist hgetex hgetdel hsetex sadd srem smove scard sismember smismember sintercard
-      sinterstore sunionstore sdiffstore pfadd pfmerge pfdebug pfselftest lpush lpushx lpop rpush rpushx rpop lmpop
-      lmove rpoplpush llen lindex lset lrange ltrim linsert lrem lpos zadd zincrby zrem zcard zscore zmscore zrank
+      sinterstore sunionstore sdiffstore pfadd pfmerge pfdebug pfselftest lpushx lpop rpushx rpop lmpop
+      lmove rpoplpush llen lindex lset lrange ltrim linsert lrem lpos zincrby zrem zcard zscore zmscore zrank
       zrevrank zpopmin zpopmax zmpop zrange zrangestore zrevrange zrangebyscore zrevrangebyscore zrangebylex
       zrevrangebylex zcount zlexcount zremrangebyrank zremrangebyscore zremrangebylex zunion zunionstore zinter
       zinterstore zdiff zdiffstore zintercard geoadd geodist geohash geopos georadius georadius_ro georadiusbymember
       georadiusbymember_ro geosearch geosearchstore xdel xsetid xlen xrange xrevrange xread xreadgroup xinfo xgroup
       xack xpending xclaim xautoclaim blpop brpop blmove brpoplpush blmpop bzpopmin bzpopmax bzmpop restore sort
       sort_ro subscribe unsubscribe psubscribe punsubscribe ssubscribe sunsubscribe publish spublish multi exec discard
-      unwatch eval evalsha eval_ro evalsha_ro function fcall fcall_ro monitor`,
+      unwatch eval_ro evalsha_ro function fcall_ro monitor`,
   },
   // Valkey leaves these replies open, or they depend on its clock.
   { commands: 'keys smembers sunion sinter sdiff spop hkeys hvals pubsub', same: after(sorted) },
@@ -130,6 +130,15 @@ export const DIFFERENCES: readonly Difference[] = [
     commands: 'object memory client hotkeys',
     text: '`OBJECT IDLETIME` fails in transactions and scripts. `MEMORY USAGE`, and a subcommand for all replicas such as `CLIENT LIST`, fail in transactions. The other commands there run.',
     same: failsWith(/^-ERR .*(Idle times are not known in|not (offered|allowed) inside a) transaction/),
+  },
+  {
+    commands: 'lpush rpush zadd xadd',
+    text: 'Pipelined pushes to one key may all run before a client at another replica is served, as if it had blocked a moment later.',
+  },
+  {
+    commands: 'msetex',
+    text: 'With an expiry in the past, it deletes its keys at once, and publishes only that.',
+    omits: (words) => /\b[EP]XAT 1\b/.test(words.join(' ')),
   },
   {
     commands: 'eval evalsha fcall',

@@ -61,6 +61,22 @@ function mayBlock([name = '', ...args]: Words): boolean {
   return name.startsWith('xread') ? args.includes('BLOCK') : CALLS.get(name)?.flags.includes('blocking') === true;
 }
 
+/** Ends a pipeline before a request that may run before blocked clients are served (differences.ts). */
+function untilOvertaking(requests: readonly Request[]): readonly Request[] {
+  const named = new Set<string>();
+  let hasUndeclaredKeys = false;
+  const end = requests.findIndex(({ sent }) => {
+    const [name = '', key = ''] = sent[0] ?? [];
+    if (hasUndeclaredKeys || (/^([lr]push|[xz]add)$/.test(name) && named.has(key))) return true;
+    hasUndeclaredKeys = sent.some(
+      ([runner = '', , keys]) => runner in RUNNERS && !runner.endsWith('_ro') && keys === '0',
+    );
+    for (const word of sent.flat()) named.add(word);
+    return false;
+  });
+  return end === -1 ? requests : requests.slice(0, end);
+}
+
 class SessionDraw {
   readonly #prng: Prng;
   readonly #draw: CommandDraw;
@@ -142,12 +158,7 @@ class SessionDraw {
     if (kind <= 3) return only(pick(this.#prng, ['waiter1', 'waiter2'] as const), mayBlock);
     if (kind <= 5) return this.#watched();
     const requests = this.#times(1, kind < 20 ? 8 : 1, () => this.#request());
-    // Nothing waits for the clients that a script wakes through a key that it has not declared.
-    const undeclared = requests.findIndex(({ sent }) =>
-      sent.some(([name = '', , keys]) => name in RUNNERS && keys === '0'),
-    );
-    if (undeclared !== -1) requests.length = undeclared + 1;
-    return [{ by: pick(this.#prng, ['first', 'first', 'second'] as const), requests }];
+    return [{ by: pick(this.#prng, ['first', 'first', 'second'] as const), requests: untilOvertaking(requests) }];
   }
 }
 
