@@ -16,8 +16,6 @@ export function withRacks(plan: Plan, seed: number): Plan {
   if ((!hasGroups && plan.engine === 'raft') || plan.replicas < 3 || !chance(prng, SHARE)) return plan;
   if (!hasGroups && plan.engine === 'semisync' && plan.nemeses.some(({ nemesis }) => DESTRUCTIVE.includes(nemesis)))
     return plan;
-  // After a disaster one rack may be left, whose `semisync` writes are refused until its operator removes the lost members.
-  if (plan.engine === 'semisync' && plan.mixed?.disasters !== undefined) return plan;
   const script = new Script(plan.faults, plan);
   for (let faults = pick(prng, [1, 2]); faults > 0; faults--)
     script.add(prng, pick(prng, ['lose-rack', 'cut-rack']), prng.between(0, plan.safetyMs));

@@ -108,7 +108,10 @@ class Disaster {
     const [forced, ...others] = shuffled(prng, holders);
     if (forced === undefined || others.length === 0 || forced.served === null || !at(forced.served).can.writeQuorum)
       return;
-    if (others.length > 1) await this.#takeWithout(cluster, forced, MIXED_KEYSPACE, tag);
+    const racksOf = (some: readonly SimProcess[]): number => new Set(some.map(({ id }) => forced.rackOf(id))).size;
+    // Where racks are shared, the others may acknowledge nothing without the rack of the forced member.
+    const isNeeded = racksOf(holders) < holders.length && racksOf(others) < racksOf(holders);
+    if (others.length > 1 && !isNeeded) await this.#takeWithout(cluster, forced, MIXED_KEYSPACE, tag);
     for (const other of others) other.crash('nothing');
     world.network.healAll();
     const promote = async (served: Served): Promise<number> => {
@@ -123,7 +126,11 @@ class Disaster {
       return member !== undefined && !isLeaderless(member) && (member.term ?? 0) > epoch;
     };
     // Writes resume once half of the members follow. More of them could go on without the forced one.
-    const followers = others.slice(0, Math.max(1, Math.ceil(holders.length / 2) - 1));
+    // A write needs other racks, so the operator first starts one member of each.
+    const isFirstOfRack = (process: SimProcess): boolean =>
+      [forced, ...others].find(({ id }) => forced.rackOf(id) === forced.rackOf(process.id)) === process;
+    const inOrder = [...others.filter(isFirstOfRack), ...others.filter((each) => !isFirstOfRack(each))];
+    const followers = inOrder.slice(0, Math.max(1, Math.ceil(holders.length / 2) - 1));
     for (const follower of followers) follower.start();
     const haveMet = (): boolean => followers.every((each) => knowsAddress(each, forced) && knowsAddress(forced, each));
     await cluster.until('the exchange of addresses', haveMet);

@@ -38,6 +38,7 @@ t.test('a start deletes only what the newest records do not list', async (t) => 
   const group = new SystemGroup({
     declared: { adopted: new Map(), check: () => false, follow: () => 0, isUnrecorded: () => false },
     floors: { follow: () => undefined },
+    racks: { follow: () => undefined },
     regionOf: () => null,
     system,
     self: SELF,

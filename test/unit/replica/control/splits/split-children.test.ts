@@ -39,6 +39,7 @@ function holding(t: Test) {
   const group = new SystemGroup({
     declared: { adopted: new Map(), check: () => false, follow: () => 0, isUnrecorded: () => false },
     floors: { follow: () => undefined },
+    racks: { follow: () => undefined },
     regionOf: () => null,
     system,
     self: 'n1',

@@ -64,6 +64,7 @@ export interface FakeProcess {
   state: ProcessState;
   failure: { code: string; detail: string } | null;
   leaderless: FakeMember | null;
+  rackOf(id: ReplicaId): string;
 }
 
 export interface StageOptions {
@@ -86,7 +87,13 @@ export class Stage {
   }
 
   join(id: string): this {
-    this.#processes.set(id, { id: id as ReplicaId, state: 'starting', failure: null, leaderless: null });
+    this.#processes.set(id, {
+      id: id as ReplicaId,
+      state: 'starting',
+      failure: null,
+      leaderless: null,
+      rackOf: String,
+    });
     return this.start(id).turn(id);
   }
 

@@ -63,6 +63,7 @@ export class Stage {
       firstIndex: 1,
       termOf: (index: number) => (index === 0 ? 0 : (actor.log[index - 1] ?? null)),
       checkInvariants: () => undefined,
+      quorumAt: () => ({ members: null }),
     };
     const member = {
       engine: 'semisync',
@@ -74,12 +75,19 @@ export class Stage {
         return actor.log[actor.applied - 1] ?? 0;
       },
       reader: { closed: 0 },
+      memberships: { latest: { membership: { voters: [] } } },
       get revision() {
         return actor.revision;
       },
       digest: () => `${actor.applied}`,
     };
-    const process = { id: replicaId(id), state: 'running', failure: null, semisync: member } as unknown as SimProcess;
+    const process = {
+      id: replicaId(id),
+      state: 'running',
+      failure: null,
+      semisync: member,
+      rackOf: String,
+    } as unknown as SimProcess;
     this.#actors.set(id, { actor, process });
     this.turn(id);
   }
