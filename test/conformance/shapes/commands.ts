@@ -188,7 +188,7 @@ export class CommandDraw {
   #ofOthers({ name, token, type }: Argument): string {
     const lexical = (): string => this.#one('-', '+', '[b', '(c');
     if (type === 'pattern' && this.#name.startsWith('sort'))
-      return token === 'BY' ? 'nosort' : this.#one('#', `{${this.tag}}string*`, '{b}hash*->a');
+      return token === 'BY' ? `{${this.tag}}weight*` : this.#one('#', `{${this.tag}}string*`, '{b}hash*->a');
     if (type === 'pattern') return this.#one('*', '*', '{a}*', '*1', '[a-c]');
     if (name === 'longitude' || name === 'latitude') return this.#one('13.25', '13.5', '14.125');
     if (this.#group === 'geo' && type === 'double') return this.#one('30', '500', '90000');

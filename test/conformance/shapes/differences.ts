@@ -20,6 +20,8 @@ export interface Difference {
   readonly same?: (ours: Tree, theirs: Tree, words: Words) => boolean;
   /** The calls that sessions leave out, because they would leave the two servers with different data. */
   readonly omits?: (words: Words, reference: Reference) => boolean;
+  /** Whether the replies of a waiter show that the servers now have different data, which ends the comparison. */
+  readonly diverges?: (ours: Tree, theirs: Tree) => boolean;
   /** Rewrites the events of a key, of either server. */
   readonly events?: (names: string) => string;
 }
@@ -45,7 +47,7 @@ export const DIFFERENCES: readonly Difference[] = [
   // These differ only by the rows about all commands.
   {
     commands: `ping echo select quit reset readonly readwrite get mget strlen getrange substr lcs setex psetex setnx getset
-      getdel delifeq getex mset msetnx append setrange incr decr incrby decrby incrbyfloat setbit getbit
+      getdel delifeq mset msetnx append setrange incr decr incrby decrby incrbyfloat setbit getbit
       bitcount bitpos bitop bitfield bitfield_ro del unlink exists touch type rename renamenx expire pexpire expireat
       pexpireat persist hset hmset hsetnx hdel hincrby hincrbyfloat hget hmget hexists hstrlen hlen hexpire hpexpire
       hexpireat hpexpireat hpersist hgetex hgetdel hsetex sadd srem smove scard sismember smismember sintercard
@@ -55,8 +57,8 @@ export const DIFFERENCES: readonly Difference[] = [
       zrevrangebylex zcount zlexcount zremrangebyrank zremrangebyscore zremrangebylex zunion zunionstore zinter
       zinterstore zdiff zdiffstore zintercard geoadd geodist geohash geopos georadius georadius_ro georadiusbymember
       georadiusbymember_ro geosearch geosearchstore xdel xsetid xlen xrange xrevrange xread xreadgroup xinfo xgroup
-      xack xpending xclaim xautoclaim blpop brpop blmove brpoplpush blmpop bzpopmin bzpopmax bzmpop restore sort
-      sort_ro subscribe unsubscribe psubscribe punsubscribe ssubscribe sunsubscribe publish spublish multi exec discard
+      xack xpending xclaim xautoclaim blpop brpop blmove brpoplpush blmpop bzpopmin bzpopmax bzmpop restore
+      subscribe unsubscribe psubscribe punsubscribe ssubscribe sunsubscribe publish spublish multi exec discard
       unwatch eval_ro evalsha_ro function fcall_ro monitor`,
   },
   // Valkey leaves these replies open, or they depend on its clock.
@@ -69,6 +71,7 @@ export const DIFFERENCES: readonly Difference[] = [
   },
   { commands: 'randomkey srandmember hrandfield zrandmember time', same: after(shapeOf) },
   { commands: 'ttl pttl expiretime pexpiretime httl hpttl hexpiretime hpexpiretime', same: areNear },
+  { commands: 'sort sort_ro', omits: (words) => has(words, 'BY') && has(words, 'ALPHA') },
   // Redis 8 differs from Valkey in these.
   {
     omits: (words, reference) =>
@@ -136,6 +139,11 @@ export const DIFFERENCES: readonly Difference[] = [
     text: 'Pipelined pushes to one key may all run before a client at another replica is served, as if it had blocked a moment later.',
   },
   {
+    commands: 'getex',
+    text: 'A missing key gives nil even with an invalid expiry, as in Redis 7.4.',
+    same: (ours, theirs) => /^(\$-1|_)/.test(ours.head) && /^-ERR (invalid expire|value is not)/.test(theirs.head),
+  },
+  {
     commands: 'msetex',
     text: 'With an expiry in the past, it deletes its keys at once, and publishes only that.',
     omits: (words) => /\b[EP]XAT 1\b/.test(words.join(' ')),
@@ -161,14 +169,19 @@ export const DIFFERENCES: readonly Difference[] = [
   },
   {
     where: 'partitions',
-    text: 'A transaction, a script, `MSET`, and a command on several collections or with a condition need their keys in one partition, and a script must declare a key with their `{tag}`. Otherwise they are refused.',
+    text: 'A transaction, a script, `MSET`, and a command on several collections or with a condition need their keys in one partition, and a script must declare a key with their `{tag}`. Otherwise they are refused, apart from a transaction that is one `MGET`.',
     refusal: /^-CROSSSLOT .*keys|non local key|SORT denied in Cluster mode/,
   },
   {
     where: 'partitions',
     commands: 'keys scan dbsize randomkey flushdb flushall',
-    text: 'A transaction or script with one of these is refused. Only a flush alone in a transaction, and a read-only script without keys, cover all partitions.',
+    text: 'A transaction or script with one of these is refused. Only a flush alone in a transaction, and `EVAL_RO` or `FCALL_RO` without keys, cover all partitions.',
     refusal: /is about all (\d+ )?partitions/,
+  },
+  {
+    where: 'partitions',
+    text: 'A client that is blocked on keys of several partitions is served even if another of them has changed its type.',
+    diverges: (ours, theirs) => ours.items.length > 0 && theirs.head.startsWith('-WRONGTYPE'),
   },
   {
     where: 'merging',

@@ -76,16 +76,31 @@ function byChannel(shape: Shape, { messages }: Transcript): ReadonlyMap<string, 
   return payloads;
 }
 
+/** The first step after which a permitted difference has left the servers with different data; Infinity if none has. */
+function divergingStep({ shape, steps }: Session, ours: Transcript, theirs: Transcript): number {
+  const waits = steps.flatMap(({ by, requests }) => (by.startsWith('waiter') ? requests : []));
+  const found = waits.flatMap((request) => {
+    const [one, other] = [ours.answers.get(request), theirs.answers.get(request)];
+    if (one === undefined || other === undefined) return [];
+    return rowsOf(shape, namesIn(request)).some(({ diverges }) => diverges?.(one.reply, other.reply)) ? one.step : [];
+  });
+  return Math.min(...found);
+}
+
 /** Describes the first difference that the table does not permit; null if there is none. */
-export function firstDifference({ shape, steps }: Session, ours: Transcript, theirs: Transcript): string | null {
+export function firstDifference(session: Session, ours: Transcript, theirs: Transcript): string | null {
+  const { shape, steps } = session;
+  const end = divergingStep(session, ours, theirs);
   for (const [at, { by, requests }] of steps.entries()) {
     for (const request of requests) {
       const answer = ours.answers.get(request);
-      if (refusalOf(shape, request, answer) !== undefined) continue;
+      const isAfterEnd = [answer, theirs.answers.get(request)].some((each) => each !== undefined && each.step >= end);
+      if (isAfterEnd || refusalOf(shape, request, answer) !== undefined) continue;
       const difference = differenceOfRequest(shape, request, answer, theirs.answers.get(request));
       if (difference !== null) return `step ${at}, ${by}, ${request.way}: ${difference}`;
     }
   }
+  if (end !== Infinity) return null;
   const [mine, other] = [byChannel(shape, ours), byChannel(shape, theirs)];
   const channel = [...mine.keys(), ...other.keys()].find((each) => (mine.get(each) ?? '') !== (other.get(each) ?? ''));
   return channel === undefined ? null : `${channel}: ours ${mine.get(channel)}, theirs ${other.get(channel)}`;
