@@ -31,6 +31,14 @@ export const MISSED_MUTANTS: readonly Mutant[] = [
     'if (false)',
   ),
   mutant(
+    'late-peer-closes-nobody',
+    'a subscriber stays connected although a peer has read its subscription late',
+    GAPS,
+    'replica/streams/pubsub/gaps',
+    'if (unacknowledged !== null)',
+    'if (false)',
+  ),
+  mutant(
     'backlog-lapses-unreported',
     'a message leaves the backlog without a trace',
     GAPS,

@@ -2,7 +2,8 @@ import t from 'tap';
 import { assertDefined } from '../../../../../src/base/assert.js';
 import type { SimProcess, World } from '../../../../../src/lab/sim/world/types.js';
 import { SimulatedWorld } from '../../../../../src/lab/sim/world/world.js';
-import { CALM, get, leader, processOf, put, started, runUntil } from './fixture.js';
+import type { Delivery, PubSub } from '../../../../../src/replica/streams/pubsub/pubsub.js';
+import { CALM, get, KNOBS, leader, processOf, put, started, runUntil } from './fixture.js';
 
 function othersOf(world: World, process: SimProcess): SimProcess[] {
   return [...world.processes.values()].filter((other) => other !== process);
@@ -151,4 +152,25 @@ t.test('links come up after Hellos that overtook each other', async (t) => {
     await runUntil(world, () => missing() === 0 || null, 20_000);
     t.equal(missing(), 0, `seed ${seed}`);
   }
+});
+
+t.test('a connection that outlasts a silent cut loses no pub/sub frame, as with TCP', async (t) => {
+  const world = started(9, { knobs: { ...KNOBS, asServer: true } });
+  await leader(world);
+  const [one, two] = [processOf(world, 'n1'), processOf(world, 'n2')];
+  const pubsubOf = ({ served }: SimProcess): PubSub => assertDefined(served, 'a running process').redis.pubsub;
+  const heard: string[] = [];
+  const onDelivery = ({ payload }: Delivery): void => void heard.push(Buffer.from(payload).toString());
+  const publish = (text: string): void =>
+    one.request(() => pubsubOf(one).publish({ kind: 'channel', channel: 'c', payload: Buffer.from(text) }));
+  two.request(() => pubsubOf(two).subscribe('channel', 'c', { onDelivery }));
+  await runUntil(world, () => pubsubOf(one).subscriptions.subscribers('channel', 'c') === 1 || null);
+  world.network.cut(one.id, two.id, true);
+  publish('during');
+  const healMs = world.time.nowMs + 50;
+  await runUntil(world, () => world.time.nowMs >= healMs || null);
+  world.network.heal(one.id, two.id);
+  publish('after');
+  await runUntil(world, () => heard.includes('after') || null);
+  t.strictSame(heard, ['during', 'after']);
 });
