@@ -10,6 +10,8 @@ const STATUS_MS = 5000;
 
 /** The answering replicas' view of a member's name. */
 interface Sightings {
+  /** The address of a peer, if the command has reached the waiting replica, which can record nothing. */
+  readonly peer: string | undefined;
   /** The empty data directories that claim the name, and are not admitted. */
   readonly waiting: readonly string[];
   /** Whether a replica has a link to the member. */
@@ -32,6 +34,7 @@ async function sightingsOf(command: Command, id: string): Promise<Sightings> {
   const statuses = [asked, ...answers.filter((status) => status !== null)];
   const warnings = statuses.flatMap((status) => status.warnings).filter(({ peer }) => peer === id);
   return {
+    peer: asked.id === id ? (others.find((_, at) => answers[at] !== null)?.http ?? undefined) : undefined,
     waiting: [...new Set(warnings.flatMap(({ detail }) => claimedDirectoryIn(detail) ?? []))],
     isConnected: statuses.some(({ links }) => links.some(({ connected, peer }) => peer === id && connected)),
     silent: others.flatMap((replica, at) => (answers[at] === null ? replica.id : [])),
@@ -55,7 +58,7 @@ export async function admit(id: string, directory: string, command: Command): Pr
   const doubt = doubtAbout(id, directory, sightings);
   const effect = `Once the empty data directory connects in place of ${id}, it gets all data, and the present one is retired, with any lww or causal write that only it has.`;
   await confirm(command, doubt === null ? effect : `${doubt}\n${effect}`);
-  await clientOf(command).admitMember(id, directory);
+  await clientOf(command, undefined, sightings.peer).admitMember(id, directory);
   if (wantsJson(command)) printJson({ id, directory, waiting: doubt === null, connected: sightings.isConnected });
   else if (doubt === null)
     process.stdout.write(

@@ -29,11 +29,16 @@ interface Flags {
   readonly cancel?: boolean;
 }
 
+/** A repeated option adds to the earlier one. */
+function joinIds(ids: string, earlier: string | undefined): string {
+  return earlier === undefined ? ids : `${earlier},${ids}`;
+}
+
 export function rebalanceCommand(): Command {
   return clientCommand('rebalance', 'Spread partitions evenly over the replicas', PLAN_MS)
     .option('--keyspace <name>', 'rebalance only this keyspace')
-    .option('--drain <ids>', 'move all partitions off these replicas, and assign them no new ones')
-    .option('--undrain <ids>', 'let these replicas hold partitions again')
+    .option('--drain <ids>', 'move all partitions off these replicas, and assign them no new ones', joinIds)
+    .option('--undrain <ids>', 'let these replicas hold partitions again', joinIds)
     .option('--dry-run', 'only show the moves')
     .option('--wait', 'wait until all moves are done')
     .option('--status', 'show the outstanding moves')

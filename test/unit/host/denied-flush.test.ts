@@ -47,7 +47,8 @@ t.test('flushes', async (t) => {
       t.matchStrict([String(from), String(revision)], [/^127\.0\.0\.1:\d+$/, /^[1-9]/], keyspace);
       await nodes.pipeline(id, ['FLUSHDB', 'NOW'], ['EVAL', 'return 1', '0'], ['MULTI'], ['FLUSHDB'], ['EXEC']);
       const scripted = [await ask(id, SCRIPT), await ask(id, 'FCALL wipe 0')];
-      t.strictSame(scripted, ['+OK\r\n', '+OK\r\n']);
+      const scriptsFlush = keyspace !== 'placed';
+      for (const reply of scripted) t.matchStrict(reply, scriptsFlush ? /^\+OK/ : /^-ERR .* is about all partitions/);
       t.equal(await http(null, 'DELETE', `/keyspaces/${keyspace}/range?prefix=a%0A%22%C2%9B`), 200);
       t.strictSame(lines.at(-1)?.['details'], { prefix: 'a\n"\ufffd', deleted: 0 });
       t.ok(
@@ -56,9 +57,11 @@ t.test('flushes', async (t) => {
       );
       // The function's FLUSHALL goes on to the other keyspaces. Only the leader of `feed` can write that one.
       const others = Object.keys(KEYSPACES).filter(
-        (name) => name !== keyspace && (name !== 'feed' || id === writerOf(name)),
+        (name) => scriptsFlush && name !== keyspace && (name !== 'feed' || id === writerOf(name)),
       );
-      const own = ['flushdb', 'flushdb', 'flushdb', 'flushall'].map((action) => `${action} ${keyspace}`);
+      const own = ['flushdb', 'flushdb', ...(scriptsFlush ? ['flushdb', 'flushall'] : [])].map(
+        (action) => `${action} ${keyspace}`,
+      );
       t.strictSame(
         audited(),
         [...own, ...others.map((name) => `flushall ${name}`), `deleteRange ${keyspace}`].map(

@@ -64,10 +64,19 @@ function conditionOf(element: JsonObject): Condition {
   throw new KvorumError('bad_request', 'exists is true or false, and revision a whole number from 0');
 }
 
+const OF_PUT = ['value', 'value_base64', 'ttl_ms'];
+
 const readOperation: Read<Operation> = (element, exchange, keyspace) => {
   const op = member(element, 'op');
   const key = KEY.read(exchange, element, keyspace);
-  if (op === 'get' || op === 'delete') return { op, key };
+  if (op === 'get' || op === 'delete') {
+    const unused = OF_PUT.find((name) => (member(element, name) ?? null) !== null);
+    if (unused === undefined) return { op, key };
+    throw new KvorumError(
+      'bad_request',
+      `There is no member "${unused}" here: only a put has it. A comparison goes into "if"`,
+    );
+  }
   if (op !== 'put') throw new KvorumError('bad_request', '"op" is put, get or delete');
   const value = VALUE.read(exchange, element, keyspace);
   const ttlMs = member(element, 'ttl_ms') ?? null;

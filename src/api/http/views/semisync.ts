@@ -82,6 +82,8 @@ export interface QuorumShortage {
   /** The number of connected followers, or of their racks if these are too few. */
   readonly reachable: number;
   readonly writeQuorum: number;
+  /** Present if enough followers are connected, but in too few racks. They can then lower the quorum without force. */
+  readonly lacksRacks?: true;
 }
 
 /** Finds the first local group whose write quorum is unreachable over this replica's links; null if there is none. */
@@ -98,9 +100,10 @@ export function shortageOf(router: Router, keyspace: Keyspace): QuorumShortage |
     const racks = byRack(voters, router.racks ?? { of: () => null });
     const reached = racks.filter((rack) => rack.some((id) => connected.has(id))).length - 1;
     // While a needed rack is out of reach, only the other racks can make up a lower write quorum.
-    const reachable =
-      reached < Math.min(writeQuorum, racks.length - 1) ? reached : others.filter((id) => connected.has(id)).length;
-    if (voters.includes(router.self) && reachable < writeQuorum) return { reachable, writeQuorum };
+    const followers = others.filter((id) => connected.has(id)).length;
+    const reachable = reached < Math.min(writeQuorum, racks.length - 1) ? reached : followers;
+    if (voters.includes(router.self) && reachable < writeQuorum)
+      return { reachable, writeQuorum, ...(followers >= writeQuorum && { lacksRacks: true }) };
   }
   return null;
 }

@@ -39,7 +39,14 @@ export function forcedEpoch(seen: Term, forced: Term): KvorumError {
 }
 
 /** Tells an operator how to recover when followers are lost for good. */
-export function quorumRemedy({ reachable }: { readonly reachable: number }, self: ReplicaId, keyspace: string): string {
+export function quorumRemedy(
+  { lacksRacks, reachable }: { readonly reachable: number; readonly lacksRacks?: true },
+  self: ReplicaId,
+  keyspace: string,
+): string {
+  const byRack = lacksRacks === true ? 'Followers count once per rack, and not in the rack of the leader. ' : '';
+  if (lacksRacks === true && reachable > 0)
+    return `${byRack}Bring the missing racks back, or: kvorum quorum ${reachable} --keyspace ${keyspace}`;
   const command = `kvorum leader transfer --keyspace ${keyspace} --to ${self} --force --write-quorum ${reachable}`;
-  return `Bring the followers back, or, if they are gone for good: ${command}${reachable === 0 ? ' (write quorum 0 requires allowAsync)' : ''}`;
+  return `${byRack}Bring the followers back, or, if they are gone for good: ${command}${reachable === 0 ? ' (write quorum 0 requires allowAsync)' : ''}`;
 }

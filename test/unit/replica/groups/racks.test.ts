@@ -37,7 +37,11 @@ t.test("a follower in the leader's rack does not fill the write quorum", async (
   await stop(cluster, 'n6');
   await cluster.sleep(100);
   t.equal(await put(cluster, 'n1', 'orders', 'k'), 'not_enough_replicas');
-  t.strictSame(shortageOf(cluster.node('n1').router, orders(cluster)), { reachable: 0, writeQuorum: 1 });
+  t.strictSame(shortageOf(cluster.node('n1').router, orders(cluster)), {
+    reachable: 0,
+    writeQuorum: 1,
+    lacksRacks: true,
+  });
   await cluster.start('n3');
   await cluster.until('a write', async () => (await put(cluster, 'n1', 'orders', 'k')) === 'ok');
 });

@@ -75,6 +75,8 @@ t.test('an unknown member of a body is refused, but an item may be sent back', a
     ['/txn', { if: [item] }, 'create_revision'],
     ['/txn', { if: [{ key: 'state', exists: true, ttl_ms: 5 }] }, 'ttl_ms'],
     ['/txn', { else: [{ ...put, ignore_value: true }] }, 'ignore_value'],
+    ['/txn', { else: [{ op: 'delete', key: 'state', value: 'mine' }] }, 'value'],
+    ['/txn', { else: [{ op: 'get', key: 'state', ttl_ms: 5 }] }, 'ttl_ms'],
     ['/kv/n/incr', { max: 5 }, 'max'],
     ['/kv/', { key: 'door', value: 'open', revision: 7 }, 'revision'],
     ['/kv/', { ...item, key: 'door', expires_at_ms: 1 }, 'expires_at_ms'],
