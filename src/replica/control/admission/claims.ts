@@ -18,6 +18,15 @@ export function admittedPut(id: ReplicaId, folder: string): Operation {
   return { op: 'put', key: PREFIX + id, value: Buffer.from(JSON.stringify({ folder })), returnPrevious: true };
 }
 
+/** Withdraws the admission of `folder`, unless an operator has admitted another directory since. */
+export function admittedDelete(id: ReplicaId, folder: string): Operation {
+  return {
+    op: 'delete',
+    key: PREFIX + id,
+    condition: { kind: 'value', value: Buffer.from(JSON.stringify({ folder })) },
+  };
+}
+
 /** The directory that an operator has last admitted for a member; null if none. */
 export function readAdmitted(reader: KvReader, id: ReplicaId): string | null {
   const item = reader.get(PREFIX + id);

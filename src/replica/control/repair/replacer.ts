@@ -6,6 +6,7 @@ import type { Storage } from '../../../storage/storage.js';
 import { admissionText } from '../../../wire/handshake.js';
 import type { RaftMember } from '../../groups/raft/member.js';
 import type { ClusterAdmission } from '../admission/admission.js';
+import { admittedDelete, readAdmitted } from '../admission/claims.js';
 import { submitTo } from '../metadata/record-store.js';
 import type { IncarnationLinks } from './incarnation-links.js';
 import {
@@ -64,6 +65,8 @@ export class Replacer {
   readonly #claims = new Map<ReplicaId, string | null>();
   /** The reasons for which peers quarantine this replica. */
   readonly #refusals = new Map<ReplicaId, string>();
+  /** The members whose admission has been checked since they connected. */
+  readonly #present = new Set<ReplicaId>();
   #record: Replacements | null = null;
   #revision = -1;
   #isWriting = false;
@@ -185,10 +188,28 @@ export class Replacer {
     this.#unledSinceMs = isUnled ? (this.#unledSinceMs ?? this.#options.clock.monotonicMs()) : null;
     for (const peer of links.connected) if (links.lacksTable(peer)) links.sendTable(peer, { asks: true });
     for (const peer of links.quarantined) links.sendTable(peer, { asks: true, refusal: this.#reasonFor(peer) });
+    this.#withdrawAdmissions();
     if (record === null || this.#isWriting) return;
     if (record.rebuilding === self && this.isReplacement && this.#options.isRebuilt())
       void this.#write({ ...record, rebuilding: null });
     else if (this.#options.system()?.raft.role === 'leader') void this.#confirmAndGrant();
+  }
+
+  /**
+   * Withdraws the admission of an empty directory when the member returns with its own one. The empty one may still lie under
+   * the mount point, and would otherwise retire that disk, with its later writes, at the next missed mount.
+   */
+  #withdrawAdmissions(): void {
+    const { links, self, storage } = this.#options;
+    for (const id of this.#present) if (id !== self && !links.connected.has(id)) this.#present.delete(id);
+    const system = this.#options.system();
+    if (this.#present.size > links.connected.size || system?.caughtUp !== true || system.leader === null) return;
+    for (const id of [self, ...links.connected].filter((each) => !this.#present.has(each))) {
+      const admitted = readAdmitted(system.reader, id);
+      this.#present.add(id);
+      if (admitted === null || admitted === (id === self ? storage.folder : links.folderOf(id))) continue;
+      submitTo(system, { operations: [admittedDelete(id, admitted)] }).catch(() => this.#present.delete(id));
+    }
   }
 
   /**

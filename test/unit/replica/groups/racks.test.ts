@@ -6,6 +6,7 @@ import { groupId, replicaId } from '../../../../src/base/brand.js';
 import { shortageOf } from '../../../../src/api/http/views/semisync.js';
 import { rackWarnings } from '../../../../src/host/partition-warnings.js';
 import { loweredQuorum } from '../../../../src/replica/control/placement/lowered-quorums.js';
+import { quorumRemedy } from '../../../../src/replica/groups/semisync/refusals.js';
 import { adminOf } from '../../../../src/replica/routing/keyspace-admin.js';
 import { VirtualCluster } from '../../../fixtures/virtual-cluster.js';
 import { change, controlOf, put, remove, settle } from '../control/members/support.js';
@@ -52,6 +53,11 @@ t.test('two followers in one rack count once, and the quorum can be lowered with
   await stop(cluster, 'n5', 'n6');
   await cluster.sleep(15_000);
   t.equal(await put(cluster, 'n1', 'orders', 'k'), 'not_enough_replicas');
+  const shortage = assertDefined(shortageOf(cluster.node('n1').router, orders(cluster)), 'a rack is missing');
+  t.matchStrict(
+    quorumRemedy(shortage, replicaId('n1'), 'orders'),
+    /racks back, or: kvorum quorum 1 --keyspace orders$/,
+  );
   await control(cluster).setWriteQuorum(1);
   t.equal(await put(cluster, 'n1', 'orders', 'k'), 'ok');
 });

@@ -7,7 +7,7 @@ import { repairChecks } from '../../../../../src/host/readiness.js';
 import { repairWarnings } from '../../../../../src/host/repair-warnings.js';
 import { claimedDirectoryIn } from '../../../../../src/replica/control/admission/claims.js';
 import { isLeaderless } from '../../../../../src/replica/groups/any-member.js';
-import { VirtualCluster } from '../../../../fixtures/virtual-cluster.js';
+import { VirtualCluster, type VirtualNode } from '../../../../fixtures/virtual-cluster.js';
 import { controlOf, put } from '../members/support.js';
 
 function start(t: Test, stats: object): Promise<VirtualCluster> {
@@ -60,6 +60,28 @@ t.test('an operator admits one directory, and the next empty one waits again', a
   await cluster.wipe('n3');
   const { replica } = await cluster.start('n3');
   await cluster.sleep(20_000);
+  t.matchStrict(replica.repair.status().waitsBecause, /kvorum member admit n3 /);
+});
+
+t.test('an admission lapses when the member returns with its disk', async (t) => {
+  const cluster = await start(t, { engine: 'lww' });
+  const disk = cluster.diskOf('n3');
+  await cluster.wipe('n3');
+  const { storage } = await cluster.start('n3');
+  const underMountPoint = cluster.diskOf('n3');
+  await cluster.stop('n3');
+  await cluster.sleep(5000);
+  await controlOf(cluster, 'n1').system.members.admit(replicaId('n3'), assertDefined(storage.folder, 'it has a disk'));
+  const restartWith = async (mounted: typeof disk): Promise<VirtualNode> => {
+    cluster.disks.set('n3', mounted);
+    const node = await cluster.start('n3');
+    await cluster.sleep(20_000);
+    return node;
+  };
+  await restartWith(disk);
+  await cluster.stop('n3');
+  const { replica } = await restartWith(underMountPoint);
+  t.equal(replica.repair.isReplacement, false);
   t.matchStrict(replica.repair.status().waitsBecause, /kvorum member admit n3 /);
 });
 
