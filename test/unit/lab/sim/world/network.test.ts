@@ -161,7 +161,7 @@ t.test('a connection that outlasts a silent cut loses no pub/sub frame, as with 
   const pubsubOf = ({ served }: SimProcess): PubSub => assertDefined(served, 'a running process').redis.pubsub;
   const heard: string[] = [];
   const onDelivery = ({ payload }: Delivery): void => void heard.push(Buffer.from(payload).toString());
-  const publish = (text: string): void =>
+  const publish = (text: string): boolean =>
     one.request(() => pubsubOf(one).publish({ kind: 'channel', channel: 'c', payload: Buffer.from(text) }));
   two.request(() => pubsubOf(two).subscribe('channel', 'c', { onDelivery }));
   await runUntil(world, () => pubsubOf(one).subscriptions.subscribers('channel', 'c') === 1 || null);
