@@ -10,7 +10,7 @@ import { encodeRequest, RawClient } from '../../fixtures/resp-wire.js';
 import { PATIENCE_MS } from '../../fixtures/until.js';
 import { VirtualCluster } from '../../fixtures/virtual-cluster.js';
 import { connectTo, redisOf } from '../../fixtures/virtual-redis.js';
-import { LOAD_SCRIPTS, type Connection, type Request, type Step } from './sessions.js';
+import { LOAD_SCRIPTS, mayWriteUndeclared, type Connection, type Request, type Step } from './sessions.js';
 import type { Shape } from './shapes.js';
 
 /** A connection of either server. */
@@ -26,6 +26,8 @@ export interface Server {
   connect(name: Connection | 'subscriber'): Promise<Line>;
   /** Sends a command that may block, and resolves when the server has run or blocked it. */
   begin(line: Line, command: Words): Promise<void>;
+  /** Resolves when every replica has applied the writes so far, also those whose replies waited for no blocked client. */
+  awaitHeartbeat?(): Promise<void>;
   /** Resolves when the lines have received all that the requests so far have caused. */
   settle(waiting: readonly Line[], subscriber?: Line): Promise<void>;
 }
@@ -110,6 +112,7 @@ export async function play(
       }
     }
     if (by === 'visitor') line.close();
+    if (blocked.size > 0 && requests.some(({ sent }) => mayWriteUndeclared(sent))) await server.awaitHeartbeat?.();
     await server.settle([...blocked.keys()]);
     for (const [waiter, request] of blocked) {
       const reply = waiter.received.shift();
@@ -162,6 +165,7 @@ export async function playOnCluster(seed: number, session: Session): Promise<Tra
         });
       },
       begin: (line, command) => Promise.resolve(line.send([command])),
+      awaitHeartbeat: () => cluster.sleep(2 * cluster.topology.timing.heartbeatMs),
       async settle(waiting, subscribed) {
         if (waiting.length > 0 || subscribed !== undefined || shape.traits.includes('merging'))
           await cluster.sleep(subscribed === undefined ? SETTLE_MS : 50 * SETTLE_MS);

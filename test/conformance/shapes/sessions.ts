@@ -61,6 +61,10 @@ function mayBlock([name = '', ...args]: Words): boolean {
   return name.startsWith('xread') ? args.includes('BLOCK') : CALLS.get(name)?.flags.includes('blocking') === true;
 }
 
+export function mayWriteUndeclared(sent: readonly Words[]): boolean {
+  return sent.some(([name = '', , keys]) => name in RUNNERS && !name.endsWith('_ro') && keys === '0');
+}
+
 /** Ends a pipeline before a request that may run before blocked clients are served (differences.ts). */
 function untilOvertaking(requests: readonly Request[]): readonly Request[] {
   const named = new Set<string>();
@@ -68,9 +72,7 @@ function untilOvertaking(requests: readonly Request[]): readonly Request[] {
   const end = requests.findIndex(({ sent }) => {
     const [name = '', key = ''] = sent[0] ?? [];
     if (hasUndeclaredKeys || (/^([lr]push|[xz]add)$/.test(name) && named.has(key))) return true;
-    hasUndeclaredKeys = sent.some(
-      ([runner = '', , keys]) => runner in RUNNERS && !runner.endsWith('_ro') && keys === '0',
-    );
+    hasUndeclaredKeys = mayWriteUndeclared(sent);
     for (const word of sent.flat()) named.add(word);
     return false;
   });
