@@ -18,8 +18,8 @@ import { portsBelowEphemeral } from '../../cluster/ports.js';
 import { unpackArchive } from '../../compat/pinned/archive.js';
 import { exactly } from '../../fixtures/patterns.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
-import { until } from '../../fixtures/until.js';
-import { at, N1, N2, node, type Node } from '../transport/tcp/harness.js';
+import { PATIENCE_MS, until } from '../../fixtures/until.js';
+import { at, FAST, N1, N2, node, type Node } from '../transport/tcp/harness.js';
 
 const [RELEASE_0_1, RELEASE_0_2, RELEASE_0_9] = [releaseOf(3), releaseOf(6), releaseOf(14)];
 const ADVICE = 'Stop the whole cluster and start it with 0.11, or upgrade it to 0.10 first, one replica at a time';
@@ -71,7 +71,15 @@ class Site {
   /** Starts the links of n2, which dial n1. */
   peer({ protocol: max }: Release, place = 1, cluster = this.cluster): Promise<Node> {
     const listen = { host: '127.0.0.1', port: this.#ports[place] ?? 0 };
-    return node(this.#t, N2, { cluster, listen, versions: { min: 3, max }, peers: [at(this.#ports[0] ?? 0, N1)] });
+    // The harness' short timeout would close the inquiry of a replica that runs in another, slower process.
+    const timings = { ...FAST, handshakeTimeoutMs: PATIENCE_MS };
+    return node(this.#t, N2, {
+      cluster,
+      listen,
+      timings,
+      versions: { min: 3, max },
+      peers: [at(this.#ports[0] ?? 0, N1)],
+    });
   }
 
   async start(logger: Logger = silentLogger): Promise<ReplicaNode> {
@@ -115,9 +123,9 @@ t.test('`kvorum start` exits with the advice, and creates no directory for an em
   writeFileSync(join(cwd, 'kvorum.yaml'), site.text);
   const server = new Server([join(cwd, 'kvorum.yaml'), '--replica', 'n1']);
   t.teardown(() => server.kill());
-  await t.rejects(server.until('stdout', /listening|Ctrl-C/), { message: /^ended: / }, 'the replica does not start');
+  const started = server.ready().then(() => 'the replica has started');
+  t.equal(await started.catch(() => server.ended()), 3);
   const { stderr } = server;
-  t.equal(await server.ended(), 3);
   t.ok(stderr.replaceAll(/\s+/g, ' ').includes(site.refusal(RELEASE_0_9)), stderr);
   t.equal(existsSync(site.dir), false);
 });
