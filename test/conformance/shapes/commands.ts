@@ -9,7 +9,9 @@ import { pick, type Words } from '../../fixtures/call-commands.js';
 /** With two or more partitions, these tags are in different ones. */
 export const TAGS = ['a', 'b'] as const;
 const KEY_GROUPS = ['string', 'bitmap', 'hash', 'set', 'list', 'sorted-set', 'geo', 'stream', 'hyperloglog'];
-export const KEYS = TAGS.flatMap((tag) => KEY_GROUPS.flatMap((group) => [`{${tag}}${group}1`, `{${tag}}${group}2`]));
+export const KEYS = TAGS.flatMap((tag) =>
+  [...KEY_GROUPS, 'lexical'].flatMap((group) => [`{${tag}}${group}1`, `{${tag}}${group}2`]),
+);
 /** The target of MOVE and COPY. */
 export const OTHER_DATABASE = '1';
 
@@ -124,6 +126,11 @@ export class CommandDraw {
     if (name === 'restore') this.#group = this.#one('string', 'hash');
     const words = (subcommand ?? spec).name.split('|');
     const args = this.#sequence((subcommand ?? spec).arguments ?? []);
+    // A lexicographic range is defined only among equal scores, so it has keys of its own.
+    const lexical = `{${this.tag}}lexical1`;
+    if (name === 'zadd' && this.#isRare(5)) return [name, lexical, '0', this.#one(...NAMES), '0', this.#one(...NAMES)];
+    if ((name.includes('lex') && name.startsWith('z')) || args.includes('BYLEX'))
+      return [name, ...args.map((word) => (KEYS.includes(word) ? lexical : word))];
     // Neither the clock nor the size of a page may decide a reply.
     if (name === 'xadd') return [name, ...args.map((word) => (word === '*' ? `${++this.#entries}-*` : word))];
     return [...words, ...args, ...(name.endsWith('scan') && !args.includes('COUNT') ? ['COUNT', '1000'] : [])];

@@ -126,7 +126,7 @@ export const DIFFERENCES: readonly Difference[] = [
   },
   {
     commands: 'pfcount',
-    text: 'A read-only script may call it.',
+    text: 'It is a read, so a read-only script may call it, and it aborts no `WATCH`.',
     same: (_, theirs) => theirs.head.includes('read-only scripts'),
   },
   {
@@ -155,7 +155,7 @@ export const DIFFERENCES: readonly Difference[] = [
   {
     commands: 'watch',
     text: 'Reads, claims and acknowledgements of a consumer group are writes, so they abort a `WATCH` of the stream.',
-    omits: ([, key = '']) => key.includes('stream'),
+    omits: ([, key = '']) => /stream|hyperloglog/.test(key),
   },
   {
     commands: 'auth acl script',

@@ -181,6 +181,7 @@ const CONTENT: Readonly<Record<string, readonly string[]>> = {
   set: ['smembers'],
   list: ['lrange 0 -1'],
   'sorted-set': ['zrange 0 -1 WITHSCORES'],
+  lexical: ['zrange 0 -1'],
   geo: ['zrange 0 -1 WITHSCORES'],
   stream: ['xrange - +', 'xpending g'],
   hyperloglog: ['pfcount'],
