@@ -102,7 +102,7 @@ t.test('wide JSON is refused before it is parsed', async (t) => {
   const app = await createHttpApp();
   t.teardown(() => app.close());
   const names = Object.fromEntries(Array.from({ length: 1001 }, (_, at) => [`member${at}`, 1]));
-  t.hasStrict((await app.ask('PUT', '/kv/a', { body: { value: '1', ...names } })).json, { code: 'request_too_large' });
+  t.hasStrict((await app.ask('PUT', '/kv/a', { body: { value: '1', ...names } })).json, { code: 'bad_request' });
   await app.ask('PUT', '/kv/a', { body: Buffer.alloc(60 * KIB) });
   const { json } = await app.ask('POST', '/kv/mget', { body: { keys: [...'a'.repeat(7).split(''), 'absent'] } });
   t.hasStrict(
