@@ -168,6 +168,17 @@ async function admit(world: World, host: Host | undefined, folder: string | unde
   );
 }
 
+/** The time in which the peers tell an empty directory why it waits. */
+const TOLD_MS = 5000;
+
+/** Acts as an operator who has replaced a disk on purpose, and so gives up its leaderless writes without waiting for `doctor`. */
+export async function admitNewDisk(world: World, host: Host): Promise<void> {
+  const isAsked = (): boolean =>
+    host.node?.replica.repair.status().waitsBecause?.includes('give those writes up') === true;
+  await world.wait(TOLD_MS, () => isAsked() || host.isReady);
+  if (isAsked()) await admit(world, host, host.node?.storage.folder ?? undefined);
+}
+
 async function mount(world: World, host: Host): Promise<void> {
   const { unmounted: own } = host;
   host.unmounted = null;

@@ -1,4 +1,5 @@
 /** The actions and mistakes of an operator: when each makes sense, and what it does to a world. */
+import { admitNewDisk } from './advice.js';
 import { checkServesLeaderless, MEETING_MS } from './checks.js';
 import { emptyDisk, type Host } from './host.js';
 import { addUsed, clone, crossAddress, mountForeignDisk, rewind, rewindMajority } from './mistakes.js';
@@ -71,7 +72,10 @@ const MACHINES: Record<string, Event> = {
   })),
   ...each('wipe', ['n1', 'n3', 'n4'], (id) => ({
     after: (sketch) => (has(sketch, id) && sketch.members.length > 1 ? started(sketch, id) : null),
-    run: (world) => swapDisk(world, world.host(id), emptyDisk('ours')),
+    run: async (world) => {
+      await swapDisk(world, world.host(id), emptyDisk('ours'));
+      await admitNewDisk(world, world.host(id));
+    },
   })),
   'wipe:majority': {
     after: (sketch) =>

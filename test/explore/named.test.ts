@@ -12,8 +12,8 @@ const NAMED: readonly (readonly [mutant: string, sequence: string, advice: strin
   ['no-joint-floor', `remove:n3 begin-add ${advances(5)} wipe:n1`, ''],
   // The raft groups are pairs by then and need `recover`, but the semisync pair must need no forced promotion before.
   ['pair-leader-not-admitted', `begin-remove:n3 ${advances(5)} wipe:n1`, 'not_ready: repair'],
-  ['rebuild-counts-as-edit', 'declare:n1 reinstall:n1', 'keyspace_undeclared'],
-  ['move-ignores-retirement', 'unlist:all rewind-moved:n3', 'addresses_differ'],
+  ['rebuild-counts-as-edit', 'declare:n1 reinstall:n1', 'not_ready: repair, keyspace_undeclared'],
+  ['move-ignores-retirement', 'unlist:all rewind-moved:n3', 'addresses_differ, replica_empty'],
   ['depleted-keyspace-unreported', DEPLETED, 'copies_missing'],
   ['retired-rebuild-blocks-recovery', `${DEPLETED} unlist:all recover:n1`, ''],
   ['incomplete-topology-unreported', 'unlist:n1', 'keyspace_undeclared'],
