@@ -2,7 +2,7 @@
 import t from 'tap';
 import { createHttpApp, type Method } from '../fixtures/http-app.js';
 
-/** A request may have names that the API does not read, unless they ask for something that would not happen. */
+/** A query may have names that the API does not read, unless they ask for something that would not happen. A body may not. */
 const app = await createHttpApp({ feed: true });
 t.teardown(() => app.close());
 
@@ -10,26 +10,17 @@ type Request = readonly [method: Method, url: string, body?: unknown];
 
 t.test('names that cannot change the meaning of a request are accepted', async (t) => {
   const requests: readonly Request[] = [
-    ['PUT', '/kv/a', { key: 'a', value: '1', revision: 3 }],
     ['PUT', '/kv/a?_=1735', { value: '1' }],
     ['PUT', '/kv/a?t=1&v=2&ts=3&cb=4&req=5&nocache&format=json&pretty&client=shop&trace_id=7', 'x'],
     ['PUT', '/kv/a?tag=a&tag=b&note=100%', 'x'],
     ['PUT', '/kv/a?keyspace=default', { value: '1', keyspace: 'default' }],
-    ['PUT', '/kv/a', { value: '1', comment: 'x', value_type: 'text', content: 'x', meta: { ttl: 1 }, id: 7 }],
-    ['PUT', '/kv/a', { value: '1', ttl: null, nx: false, dry_run: false, overwrite: true }],
-    ['PUT', '/kv/a?expires=0&ttl=0', { value: '1', expires: 0, ttl: -1, expected_by: 'x', throttle: 5, export: 1 }],
-    ['PUT', '/kv/a', { value: '1', options: { ttl: 0, label: 'x' } }],
-    ['POST', '/kv/a/cas', { key: 'a', expected: '1', value: '2', revision: 9, expected_by: 'x' }],
     ['POST', '/kv?_=1', { key: 'new', value: '1', revision: 3, version: 1 }],
-    ['POST', '/kv/mput?_=1', { entries: [{ key: 'a', value: '1', found: true, op: 'put' }], revision: 1 }],
-    ['POST', '/kv/mget?_=1', { keys: ['a'], client_id: 'c', seq: 1 }],
-    ['POST', '/kv/mdelete', { keys: ['b'], reason: 'tidy' }],
-    ['DELETE', '/kv/new?_=1', { key: 'new', value: '1', revision: 3 }],
+    ['PUT', '/kv/a?expires=0&ttl=0', { value: '1', expires: 0, ttl: -1, comment: null }],
+    ['DELETE', '/kv/new?_=1'],
     ['GET', '/kv/a?format=json&context_id=1&quorum=false&wait=false'],
     ['GET', '/kv?prefix=a&start_time=1&endpoint=x&t=1'],
     ['POST', '/admin/quorum?forward=false', { keyspace: 'feed', write_quorum: 1 }],
     ['POST', '/admin/quorum?consistency=strong&client_id=c&seq=1', { keyspace: 'feed', write_quorum: 1 }],
-    ['POST', '/admin/read-policy?_=1', { policy: 'stale', reason: 'test' }],
   ];
   for (const [method, url, body] of requests) {
     const { status, text } = await app.ask(method, url, { body });
@@ -119,6 +110,17 @@ t.test('names that ask for something that would not happen are refused, and noth
     ['POST', '/admin/tokens', { user: 'u', role: 'read' }],
     ['POST', '/admin/users', { name: 'u', roles: ['write'] }],
     ['DELETE', '/admin/members/n2?dry_run=true'],
+    ['PUT', '/kv/a', { key: 'a', value: '1', revision: 3 }],
+    ['PUT', '/kv/a', { value: '1', comment: 'x', value_type: 'text', content: 'x', meta: { ttl: 1 }, id: 7 }],
+    ['PUT', '/kv/a', { value: '1', ttl: null, nx: false, dry_run: false, overwrite: true }],
+    ['PUT', '/kv/a?expires=0&ttl=0', { value: '1', expires: 0, ttl: -1, expected_by: 'x', throttle: 5, export: 1 }],
+    ['PUT', '/kv/a', { value: '1', options: { ttl: 0, label: 'x' } }],
+    ['POST', '/kv/a/cas', { key: 'a', expected: '1', value: '2', revision: 9, expected_by: 'x' }],
+    ['POST', '/kv/mput?_=1', { entries: [{ key: 'a', value: '1', found: true, op: 'put' }], revision: 1 }],
+    ['POST', '/kv/mget?_=1', { keys: ['a'], client_id: 'c', seq: 1 }],
+    ['POST', '/kv/mdelete', { keys: ['b'], reason: 'tidy' }],
+    ['DELETE', '/kv/new?_=1', { key: 'new', value: '1', revision: 3 }],
+    ['POST', '/admin/read-policy?_=1', { policy: 'stale', reason: 'test' }],
   ];
   for (const [method, url, body] of requests) {
     const { json } = await app.ask(method, url, { body });

@@ -8,7 +8,7 @@ import { shown } from '../fixtures/virtual-redis.js';
 
 /** The commands that Redis allows and Kvorum refuses, because they leave the script's partition. */
 const LEAVE_PARTITION = ['move'];
-const REFUSED = /not allowed from script|Unknown Redis command/;
+const REFUSED = /not allowed from script|Unknown Redis command|Send SELECT and MOVE outside/;
 
 const redis = await startReferenceRedis();
 t.teardown(() => redis?.stop());
@@ -28,7 +28,7 @@ else {
       const [, arity, flags] = /^\*1 \*10 \S+ :(-?\d+) [*~]\d+ ([^:]*):/.exec(info) ?? [];
       if (flags === undefined) continue;
       const words = name.split('|');
-      while (words.length < Math.abs(Number(arity))) words.push('1');
+      while (words.length < Math.abs(Number(arity))) words.push(name === 'select' ? '0' : '1');
       const reply = await client.ask([
         'EVAL',
         'local r = redis.pcall(unpack(ARGV)) return type(r) == "table" and r.err',

@@ -94,6 +94,8 @@ interface Declaration<F> extends Shared {
   readonly addsKeys?: (values: ValuesOf<F>, unwritten: Unwritten) => boolean;
   /** The write honours If-Match and If-None-Match; other writes refuse them. */
   readonly conditional?: true;
+  /** The response of the matching read, whose members are ignored so that it can be changed and sent back. */
+  readonly echoes?: object;
   /** Turns off the check for misspelt parameters and members. */
   readonly takesUnknownNames?: true;
   readonly fields?: F;
@@ -131,7 +133,7 @@ export function route<const F extends Fields = Fields>(
   const described = fields.map(([, field]) => field);
   const schema = requestSchema(perKeyspace === true ? [SESSION_HEADERS, ...described] : described, bodyIs);
   const changes = method !== 'GET' && needs !== 'read';
-  const facts = { changes, perKeyspace: perKeyspace === true };
+  const facts = { changes, perKeyspace: perKeyspace === true, echoed: Object.keys(declared.echoes ?? {}) };
   const names = declared.takesUnknownNames === true ? null : new KnownNames(facts, described);
   const impliedKeyspace = (exchange: Exchange): string =>
     exchange.parameter('keyspace') ?? (perKeyspace === true ? exchange.router.defaultKeyspace.name : '');

@@ -96,6 +96,7 @@ async function handOverPartitions(router: Router, keyspace: Keyspace): Promise<J
 }
 
 const POLICY = { keyspace: part.TEXT, policy: part.TEXT, consistency: part.TEXT } as const;
+const POLICIES = { ...POLICY, keyspaces: part.list(part.record(POLICY)) } as const;
 
 export const ADMIN_ROUTES: readonly RouteSpec[] = [
   route('GET', '/metrics', {
@@ -123,10 +124,7 @@ export const ADMIN_ROUTES: readonly RouteSpec[] = [
     tag: 'admin',
     summary: 'The default read consistency',
     response: {
-      200: part.json('The default keyspace, and all keyspaces', {
-        ...POLICY,
-        keyspaces: part.list(part.record(POLICY)),
-      }),
+      200: part.json('The default keyspace, and all keyspaces', POLICIES),
     },
     handle: (exchange) => {
       const { defaultKeyspace, keyspaces } = exchange.router;
@@ -138,6 +136,7 @@ export const ADMIN_ROUTES: readonly RouteSpec[] = [
     needs: 'admin',
     tag: 'admin',
     summary: 'Change what reads of this replica see by default, until it restarts',
+    echoes: POLICIES,
     fields: {
       policy: needed(
         text('policy', {

@@ -213,6 +213,17 @@ const QUORUM = {
   },
 } as const;
 
+const SHOWN_QUORUM = {
+  ...QUORUM,
+  available: {
+    ...part.MAYBE_COUNT,
+    description: 'Followers that could acknowledge now; known to the leader',
+  },
+  promises: { ...part.COUNT, description: 'Members that it takes for a promotion without loss' },
+  leader: part.MAYBE_TEXT,
+  leader_http: part.MAYBE_TEXT,
+} as const;
+
 export const QUORUM_ROUTES: readonly RouteSpec[] = [
   route('GET', '/admin/quorum', {
     id: 'showQuorum',
@@ -221,16 +232,7 @@ export const QUORUM_ROUTES: readonly RouteSpec[] = [
     summary: 'The write quorum, as far as this replica knows',
     fields: { keyspace: WITH_QUORUM_QUERY },
     response: part.responses([400, 404, 503], {
-      200: part.json('The write quorum, and what it means for a promotion', {
-        ...QUORUM,
-        available: {
-          ...part.MAYBE_COUNT,
-          description: 'Followers that could acknowledge now; known to the leader',
-        },
-        promises: { ...part.COUNT, description: 'Members that it takes for a promotion without loss' },
-        leader: part.MAYBE_TEXT,
-        leader_http: part.MAYBE_TEXT,
-      }),
+      200: part.json('The write quorum, and what it means for a promotion', SHOWN_QUORUM),
     }),
     handle: (exchange, { keyspace }) => showQuorum(exchange, keyspace),
   }),
@@ -243,6 +245,7 @@ export const QUORUM_ROUTES: readonly RouteSpec[] = [
       'Answered when the change itself is committed, with the old quorum. Writes in progress keep theirs. It is part of the ' +
       'log: it survives restarts and promotions. For a keyspace with partitions any replica may be asked, and changes all of them. ' +
       'A change in the default keyspace includes its undeclared databases.',
+    echoes: SHOWN_QUORUM,
     fields: {
       writeQuorum: { ...number('write_quorum', { description: '1 to the number of followers' }), isNeeded: true },
       keyspace: WITH_QUORUM,

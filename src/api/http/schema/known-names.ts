@@ -15,6 +15,8 @@ interface RouteFacts {
   /** False for a read-only route. */
   readonly changes: boolean;
   readonly perKeyspace: boolean;
+  /** The members of the matching read's response. */
+  readonly echoed: readonly string[];
 }
 
 /**
@@ -77,6 +79,8 @@ export class KnownNames {
     // A null member requests nothing, except as the `expected` of a compare-and-set.
     if (value === null) return name !== 'expected';
     if (this.#namesOwnKeyspace(name, value, keyspace) || asksForNoExpiry(name, value)) return true;
+    if (this.#route.echoed.includes(name) || (name === 'revision' && 'entries' in properties && isListOfItems(object)))
+      return true;
     if (!this.#route.perKeyspace || 'exists' in properties) return false;
     if (REFUSED_ELSEWHERE.includes(name) && properties === this.#body['properties']) return true;
     // Without `ttl_ms`, an item that has an expiry would lose it.
@@ -105,6 +109,11 @@ export class KnownNames {
 /** Every item of a response has these two members. A `revision` alone is meant as a condition. */
 function isItem(object: JsonObject): boolean {
   return Object.hasOwn(object, 'revision') && Object.hasOwn(object, 'version');
+}
+
+/** True for the response of `mget`. */
+function isListOfItems({ entries }: JsonObject): boolean {
+  return Array.isArray(entries) && entries.every((entry) => isJsonObject(entry) && isItem(entry));
 }
 
 function losesExpiry(item: JsonObject, properties: Properties): boolean {
