@@ -4,7 +4,6 @@
  */
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync } from 'node:fs';
 import { mkdtemp, rm } from 'node:fs/promises';
 import { connect } from 'node:net';
 import { tmpdir } from 'node:os';
@@ -32,9 +31,10 @@ async function startRedis(t: Test): Promise<string> {
     await exit;
     await rm(folder, { recursive: true });
   });
-  await until('the start of redis-server', () => {
+  await until('the start of redis-server', async () => {
     if (server.exitCode !== null) throw new Error(`redis-server ended with ${server.exitCode}`);
-    return existsSync(socket);
+    // The socket's file exists before the server listens, so only an answer shows that the server has started.
+    return (await ask(socket, 'PING\r\n').catch(() => '')) === '+PONG\r\n';
   });
   return socket;
 }
