@@ -1,4 +1,5 @@
 import t, { type Test } from 'tap';
+import { assertDefined } from '../../src/base/assert.js';
 import { ProgressLine } from '../../src/cli/output/progress-line.js';
 import type { BackupItem } from '../../src/transfer/backup/format/items.js';
 import { Findings } from '../../src/transfer/shared/findings.js';
@@ -19,6 +20,7 @@ import {
   sampleCollections,
   withoutTimes,
 } from '../fixtures/sample-collections.js';
+import { retryUntil } from '../fixtures/until.js';
 
 const LIMITS = { keyBytes: 1024, valueBytes: 1024 * 1024 };
 
@@ -78,6 +80,38 @@ for (const [what, meanwhile, rights, leftOut] of [
     await redis.ask(...`ACL SETUSER mover on nopass ${rights}`.split(' '));
     await redis.ask('SET', 'a', '1');
     for await (const _item of items()) for (const command of meanwhile) await redis.ask(...command.split(' '));
+    const lines = (findings.document as { left_out: string[] }).left_out;
+    t.strictSame(
+      lines.map((line) => leftOut?.test(line) ?? line),
+      leftOut === null ? [] : [true],
+    );
+  });
+}
+
+for (const [when, leftOut] of [
+  ['never', null],
+  ['from the start', /^any writes that the replica .* has missed, as its link to its primary was down/],
+  ['at the end', /^any writes that the replica .* has missed/],
+] as const) {
+  t.test(`the source is a replica that is cut off ${when}`, async (t) => {
+    const primary = assertDefined(await startReferenceRedis(['--repl-diskless-sync-delay', '0']), 'redis-server runs');
+    t.teardown(() => primary.stop());
+    const writer = await RawClient.open(primary.port);
+    t.teardown(() => writer.close());
+    await writer.ask('SET', 'a', '1');
+    const { findings, items, redis } = await open(t, 'mover');
+    await redis.ask(...`ACL SETUSER mover on nopass ${RIGHTS}`.split(' '));
+    const linkIs = (status: string): Promise<unknown> =>
+      retryUntil(`a link that is ${status}`, async () => (await redis.ask('INFO')).includes(`link_status:${status}`));
+    const cutOff = async (): Promise<void> => {
+      await writer.ask('CONFIG', 'SET', 'requirepass', 'unknown');
+      await writer.ask('CLIENT', 'KILL', 'TYPE', 'replica');
+      await linkIs('down');
+    };
+    await redis.ask('REPLICAOF', '127.0.0.1', String(primary.port));
+    await linkIs('up');
+    if (when === 'from the start') await cutOff();
+    for await (const _item of items()) if (when === 'at the end') await cutOff();
     const lines = (findings.document as { left_out: string[] }).left_out;
     t.strictSame(
       lines.map((line) => leftOut?.test(line) ?? line),

@@ -108,6 +108,10 @@ async function reportWrites(
     findings.omit(
       `the writes that ${host} took during the import, in any database: stop its clients and import again, or use --follow`,
     );
+  if (stillness === 'cut off')
+    findings.omit(
+      `any writes that the replica ${host} has missed, as its link to its primary was down: import from the primary or, if that is gone for good, run REPLICAOF NO ONE and import again`,
+    );
   if (stillness === 'unknown')
     findings.omit(
       `any writes that ${host} took during the import, as its INFO does not count them: check the copy with --verify`,

@@ -8,9 +8,11 @@ export interface WriteCounters {
   readonly changes: string | undefined;
   /** The calls of each command; null if the server does not tell. */
   readonly calls: ReadonlyMap<string, string> | null;
+  /** True for a replica whose link to its primary is down. Its counters stand still, whatever the primary takes. */
+  readonly isCutOff: boolean;
 }
 
-export type Stillness = 'still' | 'written' | 'unknown';
+export type Stillness = 'still' | 'written' | 'cut off' | 'unknown';
 
 export async function writeCountersOf(address: RedisAddress, silenceMs: number): Promise<WriteCounters> {
   const redis = await RedisConnection.open(address, silenceMs);
@@ -24,6 +26,7 @@ export async function writeCountersOf(address: RedisAddress, silenceMs: number):
       epoch: ['run_id', 'rdb_saves', 'rdb_last_save_time'].map((name) => info.get(name)).join(),
       changes: info.get('rdb_changes_since_last_save'),
       calls: calls.length === 0 ? null : new Map(calls),
+      isCutOff: info.get('master_link_status') === 'down',
     };
   } finally {
     redis.close();
@@ -35,6 +38,7 @@ export async function writeCountersOf(address: RedisAddress, silenceMs: number):
  * expiry of hash fields, and the calls include those that changed nothing, such as the pops of idle workers.
  */
 export async function stillnessOf(before: WriteCounters, after: WriteCounters): Promise<Stillness> {
+  if (before.isCutOff || after.isCutOff) return 'cut off';
   const areComparable = before.changes !== undefined && before.epoch === after.epoch;
   // A server that makes each write durable, such as Kvorum, always reports 0 changes.
   const isCounting = before.changes !== '0' || after.calls === null;
