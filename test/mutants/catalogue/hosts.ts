@@ -3,7 +3,7 @@ import { edit, type Mutant } from '../mutant.js';
 const RACKS = 'test/unit/replica/groups/racks.test.ts';
 const MISSED_MOUNT = 'test/unit/replica/control/repair/missed-mount.test.ts';
 
-/** What goes wrong where replicas share a host, or a host starts without its disk. */
+/** Mutants for replicas that share a host, and for a host that starts without its disk. */
 export const HOST_MUTANTS: readonly Mutant[] = [
   {
     name: 'rack-fills-write-quorum',

@@ -1,4 +1,4 @@
-/** What a drain or a removal takes from the durability of acknowledged writes, for the operator who is about to order it. */
+/** Describes the durability that acknowledged writes lose by a drain or a removal, before the operator orders the change. */
 import type { ReplicaId } from '../../../base/brand.js';
 import { byRack, type Racks } from '../../../engines/racks.js';
 
