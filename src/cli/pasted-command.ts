@@ -17,6 +17,16 @@ const BUCKET_VARIABLES = [
 /** A command in backticks that talks to a cluster. Its words are as `shellWord` quotes them. */
 const QUOTED =
   /(?<=`)kvorum (?:archive|doctor|export|import|keyspace|leader|member|quorum|rebalance|restore|status|token|undo|user)\b(?:'[^']*'|\\'|[^`'\\])*(?=`)/g;
+const WORD = String.raw`[\w<](?:[\w<>.:-]*[\w>])?`;
+/**
+ * A command without backticks that ends its clause, as in the remedies of replicas. `member add` is left out, because the replica
+ * that advises the command is no member, and would refuse it.
+ */
+const BARE = new RegExp(
+  String.raw`(?<!\x60)kvorum (?!member add\b)(?:member admit ${WORD}|(?:keyspace|leader|member) \w+|quorum|rebalance)(?: ${WORD})?` +
+    String.raw`(?: --${WORD}(?: ${WORD})?)*(?=\.?$|[,;)]|\. | \()`,
+);
+const ADVISED = new RegExp(`${QUOTED.source}|${BARE.source}`, 'gm');
 
 /** The connection options that were given, also by a variable, since that may have been set for this command alone. */
 export function connectionWords(command: Command): string[] {
@@ -44,7 +54,7 @@ export function pastedLine(command: Command, words: readonly string[], prefix: K
   return connectedLine(command, shellLine(['kvorum', ...words, ...prefixWords(prefix)]));
 }
 
-/** Adds the connection to the commands that a message quotes. Neither a replica nor a procedure knows that connection. */
+/** Adds the connection to the commands that a message advises. Neither a replica nor a procedure knows that connection. */
 export function connectedText(command: Command, text: string): string {
-  return text.replaceAll(QUOTED, (line) => connectedLine(command, line));
+  return text.replaceAll(ADVISED, (line) => connectedLine(command, line));
 }

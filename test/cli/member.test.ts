@@ -54,7 +54,7 @@ t.test('members are added, promoted, listed and removed', async (t) => {
     exit: 0,
     stdout: /^n2 added \(keyspace default\)\nn2 added \(keyspace other\)\n$/,
     // An addition that takes over half a second reports its progress first.
-    stderr: /^(n2 is joining: .*\n)*n2 is a learner and does not vote yet: kvorum member promote n2\n$/,
+    stderr: /^(n2 is joining: .*\n)*n2 is a learner and does not vote yet: kvorum member promote n2 --node \S+\n$/,
   });
   t.matchStrict(await kvorum(add), { exit: 0, stdout: /^n2 is a member already \(keyspace default\)\n/ });
   t.matchStrict(await kvorum(`member add n2 --peer 127.0.0.1:1`), {

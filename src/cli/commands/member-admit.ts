@@ -3,6 +3,7 @@ import type { Command } from 'commander';
 import type { Status } from '../../client/status.js';
 import { claimedDirectoryIn } from '../../replica/control/admission/claims.js';
 import { printJson } from '../output/json.js';
+import { connectedText } from '../pasted-command.js';
 import { clientOf, wantsJson } from './client-command.js';
 import { confirm } from './confirm.js';
 
@@ -55,7 +56,8 @@ function doubtAbout(id: string, directory: string, { isConnected, silent, waitin
 /** Records the admission even if nothing waits: the new replica may be stopped, or start later. */
 export async function admit(id: string, directory: string, command: Command): Promise<void> {
   const sightings = await sightingsOf(command, id);
-  const doubt = doubtAbout(id, directory, sightings);
+  const reason = doubtAbout(id, directory, sightings);
+  const doubt = reason === null ? null : connectedText(command, reason);
   const effect = `Once the empty data directory connects in place of ${id}, it gets all data, and the present one is retired, with any lww or causal write that only it has.`;
   await confirm(command, doubt === null ? effect : `${doubt}\n${effect}`);
   await clientOf(command, undefined, sightings.peer).admitMember(id, directory);

@@ -13,6 +13,7 @@ import { formatAddress } from '../../config/address.js';
 import { isAdminDirectory, ownReplica } from '../own-cluster.js';
 import { printJson } from '../output/json.js';
 import { lossesOf, progressPrinter } from '../output/member-changes.js';
+import { pastedLine } from '../pasted-command.js';
 import { clientCommand, clientOf, positiveNumber, wantsJson, wholeNumber } from './client-command.js';
 import { printViolations } from './rebalance.js';
 import { loweredQuorum } from '../../replica/control/placement/lowered-quorums.js';
@@ -145,7 +146,9 @@ Examples:
       show(command, changed, promote ? 'is a voter already' : 'is a member already');
       if (promote) await warnOfAsync(command, client);
       else if (!wantsJson(command))
-        process.stderr.write(`${id} is a learner and does not vote yet: kvorum member promote ${id}\n`);
+        process.stderr.write(
+          `${id} is a learner and does not vote yet: ${pastedLine(command, ['member', 'promote', member.id])}\n`,
+        );
       await learnMembers(command);
     });
 }
@@ -248,7 +251,7 @@ async function warnOfAsync(command: Command, client: KvorumClient): Promise<void
   for (const { keyspace, write_quorum: writeQuorum } of status?.keyspaces ?? []) {
     if (writeQuorum !== 0) continue;
     process.stderr.write(
-      `keyspace ${keyspace} acknowledges writes that only its leader has: kvorum quorum 1 --keyspace ${keyspace}\n`,
+      `keyspace ${keyspace} acknowledges writes that only its leader has: ${pastedLine(command, ['quorum', '1', '--keyspace', keyspace])}\n`,
     );
   }
 }

@@ -1,11 +1,15 @@
 import { execFileSync } from 'node:child_process';
 import { Command } from 'commander';
 import t from 'tap';
+import { replicaId } from '../../../src/base/brand.js';
 import { shellLine } from '../../../src/base/shell.js';
 import { visible } from '../../../src/base/visible.js';
 import { addPrefixOptions } from '../../../src/cli/key-prefix.js';
 import { connectedText, pastedLine } from '../../../src/cli/pasted-command.js';
 import { createProgram } from '../../../src/cli/program.js';
+import { adviceOnClaim } from '../../../src/replica/control/admission/claims.js';
+import { unsentWritesObstacle } from '../../../src/replica/control/repair/only-copies.js';
+import { quorumRemedy } from '../../../src/replica/groups/semisync/refusals.js';
 
 /** The command `inner` of a program that has parsed these arguments. */
 async function parsed(args: readonly string[]): Promise<Command> {
@@ -49,4 +53,25 @@ t.test('an advised command has the connection of the cluster and of the bucket, 
   t.strictSame(pasted(reopen), ['', 'keyspace', 'reopen', ...connection]);
   t.equal(start, 'kvorum start');
   t.notMatch(text, /secret/);
+});
+
+t.test('a remedy without backticks gets the connection, and prose about a command stays as it is', async (t) => {
+  Reflect.deleteProperty(process.env, 'KVORUM_CA');
+  const command = await parsed(['archive', 'inner', '--node', 'db:8101']);
+  const [n3, directory] = [replicaId('n3'), 'a'.repeat(32)];
+  const remedies = [
+    adviceOnClaim(n3, directory, true),
+    unsentWritesObstacle(n3, directory, ['likes']) ?? '',
+    quorumRemedy({ reachable: 1 }, n3, 'orders.2'),
+    quorumRemedy({ reachable: 1, lacksRacks: true }, n3, 'orders'),
+  ];
+  for (const remedy of remedies) t.equal(connectedText(command, remedy), `${remedy} --node db:8101`);
+  for (const marked of [
+    'or: kvorum leader transfer --keyspace a --to n1 --force --write-quorum 0§ (write quorum 0 requires allowAsync)',
+    '(kvorum leader transfer --to <holder>§; if they are gone for good, kvorum keyspace recover --plan§)',
+    'To discard them: kvorum member remove n3§. Then run kvorum rebalance§.\nOr `kvorum member cancel n3§`',
+    'kvorum quorum shows it, and kvorum member list --wait follows it',
+    'n4 waits to be added: kvorum member add n4 --peer db4:7101',
+  ])
+    t.equal(connectedText(command, marked.replaceAll('§', '')), marked.replaceAll('§', ' --node db:8101'));
 });

@@ -71,7 +71,7 @@ export class RecoveryControl implements Control {
     if (found.length > 0 && record.splitting !== undefined)
       throw new KvorumError(
         'busy',
-        `Keyspace ${name} is being split: run kvorum keyspace split ${name} --cancel first`,
+        `Keyspace ${name} is being split: first run kvorum keyspace split ${name} --cancel`,
       );
     if (found.length === 0) return [];
     const receivers = this.#receivers();
