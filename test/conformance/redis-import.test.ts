@@ -91,10 +91,12 @@ for (const [what, meanwhile, rights, leftOut] of [
 for (const [when, leftOut] of [
   ['never', null],
   ['from the start', /^any writes that the replica .* has missed, as its link to its primary was down/],
+  ['for a full sync', /^any writes that the replica .* has missed/],
   ['at the end', /^any writes that the replica .* has missed/],
 ] as const) {
   t.test(`the source is a replica that is cut off ${when}`, async (t) => {
-    const primary = assertDefined(await startReferenceRedis(['--repl-diskless-sync-delay', '0']), 'redis-server runs');
+    const options = ['--repl-diskless-sync-delay', '0', '--enable-debug-command', 'local'];
+    const primary = assertDefined(await startReferenceRedis(options), 'redis-server runs');
     t.teardown(() => primary.stop());
     const writer = await RawClient.open(primary.port);
     t.teardown(() => writer.close());
@@ -108,10 +110,20 @@ for (const [when, leftOut] of [
       await writer.ask('CLIENT', 'KILL', 'TYPE', 'replica');
       await linkIs('down');
     };
+    const syncAgain = async (): Promise<void> => {
+      await cutOff();
+      await writer.ask('SET', 'a', '2');
+      await writer.ask('DEBUG', 'CHANGE-REPL-ID');
+      await writer.ask('CONFIG', 'SET', 'requirepass', '');
+      await linkIs('up');
+    };
     await redis.ask('REPLICAOF', '127.0.0.1', String(primary.port));
     await linkIs('up');
     if (when === 'from the start') await cutOff();
-    for await (const _item of items()) if (when === 'at the end') await cutOff();
+    for await (const _item of items()) {
+      if (when === 'at the end') await cutOff();
+      if (when === 'for a full sync') await syncAgain();
+    }
     const lines = (findings.document as { left_out: string[] }).left_out;
     t.strictSame(
       lines.map((line) => leftOut?.test(line) ?? line),

@@ -10,6 +10,8 @@ export interface WriteCounters {
   readonly calls: ReadonlyMap<string, string> | null;
   /** True for a replica whose link to its primary is down. Its counters stand still, whatever the primary takes. */
   readonly isCutOff: boolean;
+  /** The replication id of a replica. Another one can mean a full sync, which replaces all keys and moves no counter. */
+  readonly followed: string | undefined;
 }
 
 export type Stillness = 'still' | 'written' | 'cut off' | 'unknown';
@@ -27,6 +29,7 @@ export async function writeCountersOf(address: RedisAddress, silenceMs: number):
       changes: info.get('rdb_changes_since_last_save'),
       calls: calls.length === 0 ? null : new Map(calls),
       isCutOff: info.get('master_link_status') === 'down',
+      followed: info.get('role') === 'slave' ? info.get('master_replid') : undefined,
     };
   } finally {
     redis.close();
@@ -38,7 +41,7 @@ export async function writeCountersOf(address: RedisAddress, silenceMs: number):
  * expiry of hash fields, and the calls include those that changed nothing, such as the pops of idle workers.
  */
 export async function stillnessOf(before: WriteCounters, after: WriteCounters): Promise<Stillness> {
-  if (before.isCutOff || after.isCutOff) return 'cut off';
+  if (before.isCutOff || after.isCutOff || before.followed !== after.followed) return 'cut off';
   const areComparable = before.changes !== undefined && before.epoch === after.epoch;
   // A server that makes each write durable, such as Kvorum, always reports 0 changes.
   const isCounting = before.changes !== '0' || after.calls === null;
