@@ -20,6 +20,8 @@ export interface Difference {
   readonly same?: (ours: Tree, theirs: Tree, words: Words) => boolean;
   /** The calls that sessions leave out, because they would leave the two servers with different data. */
   readonly omits?: (words: Words, reference: Reference) => boolean;
+  /** Like `omits`, for a call between the WATCH and the transaction of another connection. */
+  readonly omitsWatched?: (words: Words, reference: Reference) => boolean;
   /** Whether the replies of a waiter show that the servers now have different data, which ends the comparison. */
   readonly diverges?: (ours: Tree, theirs: Tree) => boolean;
   /** Rewrites the events of a key, of either server. */
@@ -139,6 +141,14 @@ export const DIFFERENCES: readonly Difference[] = [
     text: 'Pipelined pushes to one key may all run before a client at another replica is served, as if it had blocked a moment later.',
   },
   {
+    commands: 'blpop brpop blmove brpoplpush blmpop bzpopmin bzpopmax bzmpop xread xreadgroup',
+    text: 'A command that is pipelined behind a push may use another key of a client at another replica before that client is served, as if it had blocked a moment later.',
+  },
+  {
+    commands: 'sort zrangestore zunionstore zinterstore zdiffstore georadius georadiusbymember geosearchstore',
+    text: 'A result that is stored over a key of another type serves the clients that are blocked on the key. Valkey and Redis leave them waiting.',
+  },
+  {
     commands: 'getex',
     text: 'A missing key gives nil even with an invalid expiry, as in Redis 7.4.',
     same: (ours, theirs) => /^(\$-1|_)/.test(ours.head) && /^-ERR (invalid expire|value is not)/.test(theirs.head),
@@ -156,6 +166,11 @@ export const DIFFERENCES: readonly Difference[] = [
     commands: 'watch',
     text: 'Reads, claims and acknowledgements of a consumer group are writes, so they abort a `WATCH` of the stream.',
     omits: ([, key = '']) => /stream|hyperloglog/.test(key),
+  },
+  {
+    commands: 'ltrim',
+    text: 'It aborts a `WATCH` even if it removes nothing, as in Redis.',
+    omitsWatched: (_words, reference) => reference === 'valkey',
   },
   {
     commands: 'auth acl script',

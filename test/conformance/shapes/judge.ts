@@ -2,9 +2,9 @@
 import { CALLS } from '../../../src/commands/table.js';
 import type { Words } from '../../fixtures/call-commands.js';
 import { encoded, withShortestDoubles, type Tree } from '../../fixtures/compare-types.js';
-import { DIFFERENCES, type Difference } from './differences.js';
+import { DIFFERENCES, type Difference, type Reference } from './differences.js';
 import { isFailure, type Answer, type Session, type Transcript } from './play.js';
-import { commandsOfScript, type Request } from './sessions.js';
+import { commandsOfScript, type IsSent, type Request } from './sessions.js';
 import type { Shape } from './shapes.js';
 
 /** The names of a request's commands, also of those in its scripts. */
@@ -17,6 +17,14 @@ const NAMES = new Map(DIFFERENCES.map((row) => [row, row.commands?.split(/\s+/)]
 export function rowsOf({ traits }: Shape, names: readonly string[] | null): readonly Difference[] {
   const isAbout = (row: Difference): boolean => NAMES.get(row)?.some((name) => names?.includes(name) ?? true) ?? true;
   return DIFFERENCES.filter((row) => (row.where === undefined || traits.includes(row.where)) && isAbout(row));
+}
+
+export function sentIn(shape: Shape, reference: Reference): IsSent {
+  return (words, isWatched = false) =>
+    !rowsOf(shape, words.slice(0, 1)).some(
+      ({ omits, omitsWatched }) =>
+        omits?.(words, reference) === true || (isWatched && omitsWatched?.(words, reference)),
+    );
 }
 
 /** The row that permits the refusal of a whole request; undefined if the answer is no such refusal. */
@@ -84,7 +92,7 @@ function divergingStep({ shape, steps }: Session, ours: Transcript, theirs: Tran
     if (one === undefined || other === undefined) return [];
     return rowsOf(shape, namesIn(request)).some(({ diverges }) => diverges?.(one.reply, other.reply)) ? one.step : [];
   });
-  return Math.min(...found);
+  return Math.min(theirs.strandingStep, ...found);
 }
 
 /** Describes the first difference that the table does not permit; null if there is none. */

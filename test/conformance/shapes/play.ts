@@ -7,10 +7,19 @@ import { pick, type Words } from '../../fixtures/call-commands.js';
 import { parse, type Tree } from '../../fixtures/compare-types.js';
 import { aheadBy } from '../../fixtures/replica/test-time.js';
 import { encodeRequest, RawClient } from '../../fixtures/resp-wire.js';
-import { PATIENCE_MS } from '../../fixtures/until.js';
+import { PATIENCE_MS, until } from '../../fixtures/until.js';
 import { VirtualCluster } from '../../fixtures/virtual-cluster.js';
 import { connectTo, redisOf } from '../../fixtures/virtual-redis.js';
-import { LOAD_SCRIPTS, mayWriteUndeclared, type Connection, type Request, type Step } from './sessions.js';
+import {
+  keysIn,
+  LOAD_SCRIPTS,
+  mayWrite,
+  mayWriteUndeclared,
+  namedKeys,
+  type Connection,
+  type Request,
+  type Step,
+} from './sessions.js';
 import type { Shape } from './shapes.js';
 
 /** A connection of either server. */
@@ -26,6 +35,10 @@ export interface Server {
   connect(name: Connection | 'subscriber'): Promise<Line>;
   /** Sends a command that may block, and resolves when the server has run or blocked it. */
   begin(line: Line, command: Words): Promise<void>;
+  /** Closes a line, and resolves when the server has dropped the line's subscriptions. */
+  leave(line: Line): Promise<void>;
+  /** True if the waiters use another replica than the connection does. */
+  isApartFromWaiters?(name: Connection): boolean;
   /** Resolves when every replica has applied the writes so far, also those whose replies waited for no blocked client. */
   awaitHeartbeat?(): Promise<void>;
   /** Resolves when the lines have received all that the requests so far have caused. */
@@ -45,6 +58,8 @@ export interface Transcript {
   readonly answers: ReadonlyMap<Request, Answer>;
   /** Each message as its channel and its payload. */
   readonly messages: readonly (readonly [channel: string, payload: string])[];
+  /** The first step whose STORE has left a client blocked on a key with elements; Infinity if none has. */
+  readonly strandingStep: number;
 }
 
 export interface Session {
@@ -79,6 +94,42 @@ async function prepare(line: Line, commands: readonly Words[]): Promise<Line> {
   return line;
 }
 
+/**
+ * Divides a pipeline before each request that names one key of a blocked client behind a write to another (differences.ts).
+ * `awaited` has the keys of each blocked client at another replica.
+ */
+function dividedAtOtherKeys(parts: readonly (readonly Words[])[], awaited: readonly (readonly string[])[]): Words[][] {
+  const pipelines: Words[][] = [[]];
+  const written = new Set<string>();
+  for (const part of parts) {
+    const keys = part.flatMap(namedKeys);
+    const isBehind = (key: string): boolean =>
+      awaited.some((own) => own.includes(key) && own.some((other) => other !== key && written.has(other)));
+    if (keys.some(isBehind)) {
+      pipelines.push([]);
+      written.clear();
+    }
+    pipelines.at(-1)?.push(...part);
+    for (const key of part.filter(mayWrite).flatMap(namedKeys)) written.add(key);
+  }
+  return pipelines;
+}
+
+/** True if a STORE among the requests has given one of the blocked pops a key of the awaited type. */
+async function hasStranded(line: Line, requests: readonly Request[], blocked: Iterable<Request>): Promise<boolean> {
+  const stores = requests.flatMap(({ commands }) => commands).filter((words) => /store\b/i.test(words.join(' ')));
+  const stored = stores.flatMap(namedKeys);
+  for (const words of [...blocked].flatMap(({ sent }) => sent)) {
+    const [name = ''] = words;
+    const sources = keysIn(words).slice(0, /move|push/.test(name) ? 1 : undefined);
+    for (const key of sources.filter((source) => name.startsWith('b') && stored.includes(source))) {
+      const [type] = await ask(line, [['TYPE', key]]);
+      if (type?.head === (name.startsWith('bz') ? '+zset\r\n' : '+list\r\n')) return true;
+    }
+  }
+  return false;
+}
+
 /** `instead` gives the commands to send in place of a request, whose replies do not count; null sends the request. */
 export async function play(
   server: Server,
@@ -94,6 +145,7 @@ export async function play(
   await server.settle([], subscriber);
   const answers = new Map<Request, Answer>();
   const blocked = new Map<Line, Request>();
+  let strandingStep = Infinity;
   for (const [step, { by, requests }] of steps.entries()) {
     const line = by === 'visitor' ? await open(by) : lines[by];
     if (by.startsWith('waiter')) {
@@ -103,7 +155,10 @@ export async function play(
       await server.begin(line, request.sent[0] ?? []);
     } else {
       const parts = requests.map((request) => instead(request) ?? request.sent);
-      const replies = await ask(line, parts.flat());
+      const apart = server.isApartFromWaiters?.(by) === true ? [...blocked.values()] : [];
+      const awaited = apart.map(({ sent }) => sent.flatMap(namedKeys));
+      const replies: Tree[] = [];
+      for (const pipeline of dividedAtOtherKeys(parts, awaited)) replies.push(...(await ask(line, pipeline)));
       for (const [at, request] of requests.entries()) {
         const own = replies.splice(0, parts[at]?.length);
         const reply = own.pop();
@@ -111,7 +166,7 @@ export async function play(
           answers.set(request, { reply, errors: own.filter(isFailure), step });
       }
     }
-    if (by === 'visitor') line.close();
+    if (by === 'visitor') await server.leave(line);
     if (blocked.size > 0 && requests.some(({ sent }) => mayWriteUndeclared(sent))) await server.awaitHeartbeat?.();
     await server.settle([...blocked.keys()]);
     for (const [waiter, request] of blocked) {
@@ -120,6 +175,7 @@ export async function play(
       answers.set(request, { reply, errors: [], step });
       blocked.delete(waiter);
     }
+    if (step < strandingStep && (await hasStranded(lines.first, requests, blocked.values()))) strandingStep = step;
   }
   await server.settle([], subscriber);
   for (const line of [...Object.values(lines), subscriber]) line.close();
@@ -127,7 +183,7 @@ export async function play(
     const texts = items.map(textOf);
     return [texts.slice(0, -1).join(' '), texts.at(-1) ?? ''] as const;
   });
-  return { answers, messages };
+  return { answers, messages, strandingStep };
 }
 
 /** The virtual time in which a write reaches all replicas, and a blocked client is served. */
@@ -165,6 +221,11 @@ export async function playOnCluster(seed: number, session: Session): Promise<Tra
         });
       },
       begin: (line, command) => Promise.resolve(line.send([command])),
+      async leave(line) {
+        line.close();
+        await cluster.sleep(SETTLE_MS);
+      },
+      isApartFromWaiters: (name) => nodes[name] !== waiter1,
       awaitHeartbeat: () => cluster.sleep(2 * cluster.topology.timing.heartbeatMs),
       async settle(waiting, subscribed) {
         if (waiting.length > 0 || subscribed !== undefined || shape.traits.includes('merging'))
@@ -198,9 +259,15 @@ export async function referenceAt(port: number): Promise<Server & { close(): voi
     return line;
   };
   const control = await prepare(await connect(), [['CLIENT', 'KILL', 'SKIPME', 'yes'], ['FLUSHALL']]); // prettier-ignore
+  const describe = async (line: Line): Promise<string> =>
+    (await ask(control, [['CLIENT', 'LIST', 'ID', ids.get(line) ?? '']]))[0]?.head ?? '';
   return {
     connect,
     close: () => control.close(),
+    async leave(line) {
+      line.close();
+      await until('the server has noticed the close', async () => !(await describe(line)).includes('id='));
+    },
     async begin(line, command) {
       // The server reads both commands at once, and answers the first only when it has run the second.
       line.send([['PING'], command]);
@@ -208,10 +275,7 @@ export async function referenceAt(port: number): Promise<Server & { close(): voi
       line.received.shift();
     },
     async settle(waiting, subscriber) {
-      for (const line of waiting) {
-        const [listed] = await ask(control, [['CLIENT', 'LIST', 'ID', ids.get(line) ?? '']]);
-        if (!/ flags=\w*b/.test(listed?.head ?? '')) await line.receive(1);
-      }
+      for (const line of waiting) if (!/ flags=\w*b/.test(await describe(line))) await line.receive(1);
       if (subscriber === undefined) return;
       subscriber.send([['PING']]);
       do await subscriber.receive(subscriber.received.length + 1);

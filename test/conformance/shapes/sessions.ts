@@ -24,6 +24,9 @@ export interface Step {
   readonly requests: readonly Request[];
 }
 
+/** False for a command that a session must leave out. `isWatched`: another connection watches one of the command's keys. */
+export type IsSent = (words: Words, isWatched?: boolean) => boolean;
+
 /** Runs the commands in its arguments, each of which follows its number of words. */
 const BODY = `local replies, at = {}, 1
 while at <= #ARGV do
@@ -61,6 +64,15 @@ function mayBlock([name = '', ...args]: Words): boolean {
   return name.startsWith('xread') ? args.includes('BLOCK') : CALLS.get(name)?.flags.includes('blocking') === true;
 }
 
+/** The keys among the words of a command, also those that a script does not declare. */
+export function namedKeys(words: Words): readonly string[] {
+  return words.filter((word) => KEYS.includes(word));
+}
+
+export function mayWrite([name = '']: Words): boolean {
+  return name in RUNNERS ? !name.endsWith('_ro') : CALLS.get(name)?.writes === true;
+}
+
 export function mayWriteUndeclared(sent: readonly Words[]): boolean {
   return sent.some(([name = '', , keys]) => name in RUNNERS && !name.endsWith('_ro') && keys === '0');
 }
@@ -83,9 +95,9 @@ class SessionDraw {
   readonly #prng: Prng;
   readonly #draw: CommandDraw;
   readonly #undealt: string[] = [];
-  readonly #isSent: (words: Words) => boolean;
+  readonly #isSent: IsSent;
 
-  constructor(seed: number, isSent: (words: Words) => boolean) {
+  constructor(seed: number, isSent: IsSent) {
     this.#prng = createPrng(seed);
     this.#draw = new CommandDraw(this.#prng);
     this.#isSent = isSent;
@@ -143,7 +155,7 @@ class SessionDraw {
   #watched(): readonly Step[] {
     const between = this.#plain();
     const watch = ['watch', pick(this.#prng, [...between.commands.flatMap(keysIn), `{${this.#draw.tag}}string1`])];
-    if (!this.#isSent(watch)) return [];
+    if (!this.#isSent(watch) || !between.commands.every((words) => this.#isSent(words, true))) return [];
     return [
       { by: 'first', requests: [plain(...watch)] },
       { by: 'second', requests: [between] },
@@ -202,8 +214,7 @@ export const AUDIT: Step = {
 };
 const AUDIT_OTHER: Step = { by: 'first', requests: [plain('select', OTHER_DATABASE), plain('keys', '*')] };
 
-/** `isSent` is false for a command that this session must leave out. */
-export function drawSession(seed: number, length: number, isSent: (words: Words) => boolean): readonly Step[] {
+export function drawSession(seed: number, length: number, isSent: IsSent): readonly Step[] {
   const draw = new SessionDraw(seed, isSent);
   return [...Array.from({ length }, () => draw.steps()).flat(), AUDIT, AUDIT_OTHER];
 }

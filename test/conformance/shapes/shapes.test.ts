@@ -7,13 +7,12 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
 import { COMMANDS } from '../../../src/api/resp/commands/registry.js';
-import type { Words } from '../../fixtures/call-commands.js';
 import { effort, FIRST_SEED } from '../../fixtures/effort.js';
 import { projectRoot } from '../../fixtures/project-root.js';
 import { startRedis8, startValkeyServer } from '../../fixtures/redis-server.js';
 import { generateDifferenceDocs } from '../../manual/redis-differences.js';
 import { DIFFERENCES, type Reference } from './differences.js';
-import { firstDifference, insteadOf, namesIn, refusalOf, rowsOf } from './judge.js';
+import { firstDifference, insteadOf, namesIn, refusalOf, sentIn } from './judge.js';
 import { play, playOnCluster, referenceAt } from './play.js';
 import { drawSession } from './sessions.js';
 import { SHAPES } from './shapes.js';
@@ -43,8 +42,7 @@ t.test('each reply is that of Valkey, or a refusal that has changed nothing', as
     let [requests, refused] = [0, 0];
     for (let left = SESSIONS; left > 0; left--, seed++) {
       const reference: Reference = seed % 5 === 0 ? 'redis' : 'valkey';
-      const isSent = (words: Words): boolean =>
-        !rowsOf(shape, words.slice(0, 1)).some(({ omits }) => omits?.(words, reference));
+      const isSent = sentIn(shape, reference);
       const session = { shape, version: String(2 + (seed % 2)), steps: drawSession(seed, STEPS, isSent) };
       const ours = await playOnCluster(seed, session);
       const server = await referenceAt(ports[reference]);
