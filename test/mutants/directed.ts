@@ -108,6 +108,20 @@ export function caching(actions: readonly Action[], setting: Setting = {}): Plan
   return directed(actions, { everyMs: 1000, ...setting, expected: 0, clients: 0, knobs, mixed });
 }
 
+/** A small cluster without faults, whose only client flushes a keyspace with partitions. Few of its flushes are in a transaction or script. */
+export const FLUSHING: Plan = directed([], {
+  expected: 0,
+  clients: 0,
+  safetyMs: 6000,
+  knobs: { leaseReads: false },
+  mixed: {
+    isCreated: false,
+    partitions: 1,
+    clocksAheadMs: [0, 0, 0],
+    clients: [{ kind: 'flush', seed: 1, fromMs: 0, thinkMeanMs: 10 }],
+  },
+});
+
 /** A small cluster that repairs itself, whose only clients import a stream and move keys between databases. */
 export function importing(actions: readonly Action[], setting: Setting = {}): Plan {
   const clients = (['import', 'databases'] as const).map((kind) => ({

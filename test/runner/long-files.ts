@@ -144,6 +144,7 @@ export const LONG_FILES: readonly string[] = [
   'recovery/migration-crash',
   'sim/calm-plans',
   'sim/disasters',
+  'sim/flush',
   'sim/founding',
   'sim/lasting-faults',
   'sim/order-statistic',

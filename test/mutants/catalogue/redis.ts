@@ -1,3 +1,4 @@
+import { FLUSHING } from '../directed.js';
 import type { Mutant } from '../mutant.js';
 
 function mutant(
@@ -19,22 +20,28 @@ export const REDIS_MUTANTS: readonly Mutant[] = [
     'if (pendingWrites > 0)',
     'if (false)',
   ),
-  mutant(
-    'transaction-flushes-one-partition',
-    'a transaction with FLUSHDB and a key runs in the partition of that key',
-    ['flush-removes'],
-    'replica/routing/partitioned/keyspace',
-    'if (aboutAll !== null)',
-    'if (false)',
-  ),
-  mutant(
-    'script-flushes-one-partition',
-    'a script runs FLUSHDB in one of several partitions',
-    ['flush-removes'],
-    'commands/script-server',
-    'spec.coversShard === true && !host.seesAllKeys',
-    'false',
-  ),
+  {
+    ...mutant(
+      'transaction-flushes-one-partition',
+      'a transaction with FLUSHDB and a key runs in the partition of that key',
+      ['flush-removes'],
+      'replica/routing/partitioned/keyspace',
+      'if (aboutAll !== null)',
+      'if (false)',
+    ),
+    plan: FLUSHING,
+  },
+  {
+    ...mutant(
+      'script-flushes-one-partition',
+      'a script runs FLUSHDB in one of several partitions',
+      ['flush-removes'],
+      'commands/script-server',
+      'spec.coversShard === true && !host.seesAllKeys',
+      'false',
+    ),
+    plan: FLUSHING,
+  },
   mutant(
     'order-stays-local',
     'CLIENT KILL and PAUSE reach only the replica that gets them',

@@ -125,7 +125,7 @@ export class RedisConnection {
       const outcome = isError(reply) ? (isUnknown(reply) ? 'unknown' : 'failed') : 'ok';
       cluster.statistics.clients[outcome]++;
       if (!isError(reply) || outcome === 'unknown' || REFUSAL.test(reply.error)) continue;
-      if (isRefusedBatch(commands[at] ?? [], reply)) continue;
+      if (isRefusedBatch(commands[at] ?? [], reply) || isRefusedFlush(commands.slice(0, at + 1), reply.error)) continue;
       const needsMerge = commands[at]?.[0] === 'incrby' && reply.error.startsWith('ERR unsupported_by_engine ');
       if (needsMerge && cluster.mayAwaitMergeAt(calledMs)) continue;
       if (cluster.isLastingDamage(reply.error)) continue;
@@ -246,4 +246,14 @@ export function reconnecting(parts: ClientParts, keyspace?: string) {
 export function isRefusedBatch([name, ...pairs]: Words, reply: Reply): boolean {
   if (name !== 'mset' || !isError(reply) || !reply.error.startsWith('CROSSSLOT ')) return false;
   return new Set(pairs.filter((_, at) => at % 2 === 0).map((key) => key.slice(0, key.indexOf('}')))).size > 1;
+}
+
+/** Whether the last command was refused for a FLUSHDB that would run in one partition: in a script, or beside another command. */
+function isRefusedFlush(commands: readonly Words[], error: string): boolean {
+  const [name, script = ''] = commands.at(-1) ?? [];
+  if (name === 'eval')
+    return script.includes('FLUSHDB') && error.startsWith('ERR Request refused: FLUSHDB is about all partitions');
+  if (name !== 'exec' || !error.startsWith('CROSSSLOT FLUSHDB is about all ')) return false;
+  const queued = commands.slice(commands.findLastIndex(([each]) => each === 'multi') + 1, -1);
+  return queued.length > 1 && queued.some(([each]) => each === 'flushdb');
 }
