@@ -186,6 +186,8 @@ t.test('a retired disk that returns revives no deleted key, and names the groups
   await cluster.start('n3');
   await retryUntil('the warnings', () => logged(cluster, 'n3', 'writes_not_returned').length === 2);
   await retryUntil('the rebuild', () => logged(cluster, 'n3', 'data_dir_set_aside').at(0));
+  // The directory that was admitted first may have acknowledged writes since.
+  await cluster.admit('n3', 'n1');
   await cluster.ready();
   t.strictSame(await ask('n1', 'GET', 'all'), [404, 404]);
 });
