@@ -48,7 +48,11 @@ t.test('three replicas', async (t) => {
     await t.test(`${keyspace}: batches`, async (t) => {
       t.strictSame((await client.mdelete(['a', 'b', 'none'])).results, ['deleted', 'deleted', 'absent']);
       const entries = ['a', 'b', 'c'].map((key) => ({ key, value: 'v', ttlMs: HOUR_MS }));
-      t.strictSame((await client.mput(entries)).results, ['created', 'created', 'replaced']);
+      if (keyspace === 'placed') await t.rejects(client.mput(entries), { code: exactly('crosses_partitions') });
+      const results = [];
+      for (const batch of keyspace === 'placed' ? entries.map((entry) => [entry]) : [entries])
+        results.push(...(await client.mput(batch)).results);
+      t.strictSame(results, ['created', 'created', 'replaced']);
       t.equal(await hoursOf('b'), 1);
       t.equal(await client.deleteRange({ all: true }), 7);
     });

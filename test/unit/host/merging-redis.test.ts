@@ -31,8 +31,8 @@ const COUNT = "return(redis.call('INCR',KEYS[1]))";
 const LIBRARY = `#!lua name=likes
 redis.register_function('like', function(keys) return redis.call('INCR', keys[1]) end) --${'x'.repeat(5000)}`;
 
-function keysOf(count: number): string {
-  return Array.from({ length: count }, (_, at) => `key${at} v`).join(' ');
+function keysOf(count: number, tag = ''): string {
+  return Array.from({ length: count }, (_, at) => `${tag}key${at} v`).join(' ');
 }
 
 function shows(talk: Talk, command: string, reply: string): Promise<true> {
@@ -161,10 +161,15 @@ t.test('three replicas', async (t) => {
         );
       }
       t.strictSame(await talk('SCAN 0 COUNT 100 TYPE hash'), ['*2 0 *3 {a} {b} {c}']);
-      t.strictSame(await talk('MSET a 1 b 2 c 3', 'MGET a b c', 'DEL a b c d'), ['+OK', '*3 1 2 3', ':3']);
       const isSpread = name === 'partitioned' || name === 'placed';
+      const [batch, values] = await talk('MSET a 1 b 2 c 3', 'MGET a b c');
+      t.matchStrict(batch, isSpread ? /^-CROSSSLOT / : /^\+OK$/);
+      t.equal(values, isSpread ? '*3 $-1 $-1 $-1' : '*3 1 2 3');
+      const replies = await talk('SET a 4', 'SET b 5', 'SET c 6', 'MGET a b c', 'DEL a b c d');
+      t.strictSame(replies, ['+OK', '+OK', '+OK', '*3 4 5 6', ':3']);
       t.matchStrict((await talk('MULTI', 'INCR a', 'INCR b', 'EXEC'))[3], isSpread ? /^-CROSSSLOT / : /^\*2 :1 :1$/);
-      t.strictSame(await talk(`MSET ${keysOf(effort(20, 3000))}`, 'FLUSHDB', 'KEYS *'), ['+OK', '+OK', '*0']);
+      const fills = ['{a}', '{b}', '{c}'].map((tag) => `MSET ${keysOf(effort(7, 1000), tag)}`);
+      t.strictSame(await talk(...fills, 'FLUSHDB', 'KEYS *'), ['+OK', '+OK', '+OK', '+OK', '*0']);
     });
   }
 

@@ -161,8 +161,6 @@ t.test('a keyspace that is created again refuses the positions of its predecesso
   const { cursor } = await kv.scan({ limit: 1 });
   await admin.dropKeyspace('again');
   const next = await created('again');
-  // A cache takes a batch for all partitions, and so gives each the revisions 1 to 3.
-  await admin.setBound('again', { maxBytes: 1_000_000, eviction: 'allkeys-lru' });
   for (const value of ['a', 'b', 'new']) await next.mput(KEYS.map((key) => [key, value] as const));
   await t.rejects(watch.next(), { code: exactly('unknown_keyspace') });
   const lost = { code: exactly('causal_history_lost'), message: /dropped and created again/ };
