@@ -3,7 +3,7 @@ import { toKvorumError, type KvorumError } from '../../base/errors/error.js';
 import { pinHiddenClass } from '../../base/hidden-class.js';
 import { keysOfCommand } from '../../commands/command-keys.js';
 import type { Arguments } from '../../commands/definition.js';
-import { ALL_CALLS, callNamed, keysOf } from '../../commands/table.js';
+import { ALL_CALLS, CALLS, callNamed, keysOf } from '../../commands/table.js';
 import type { Wait } from '../../commands/wait.js';
 import { callCommand, putOperation } from '../../kv/batch-builder.js';
 import { PROGRESS_ARGUMENTS } from '../../kv/command-fields.js';
@@ -227,9 +227,12 @@ export class DataCommands implements Started {
   /** True if a data command has to wait until blocked clients have got what the connection has pushed. */
   awaitsPeers(command: RespCommand): boolean {
     const { keyspace, request } = this.#connection;
-    if (this.#pushes === null) return false;
-    const usesKeys = command.kind === 'read' || command.kind === 'write' || command.flags.includes('write');
-    return usesKeys && this.#pushes.hold(keyspace.name, command, request);
+    return this.#pushes !== null && usesKeys(command) && this.#pushes.hold(keyspace.name, command, request);
+  }
+
+  /** True if a data command that runs in several steps has to wait for the clients that the connection has woken, at any replica. */
+  awaitsBlockedClients(command: RespCommand): boolean {
+    return usesKeys(command) && (this.awaitsWakeUps() || this.awaitsPeers(command));
   }
 
   /** Holds the replies of pushes until the blocked clients are served, since any client may then remove the elements. */
@@ -590,6 +593,11 @@ export class DataCommands implements Started {
     const joined = this.sessionIn(keyspace)?.request(keysOfCommand(submitted));
     keyspace.submit(submitted, joined?.waiter ?? connection, slot, inSession(options, joined));
   }
+}
+
+/** True for a data command, also for one that runs in several steps, such as KEYS, whose kind is then `later`. */
+function usesKeys({ flags, kind, name }: RespCommand): boolean {
+  return kind === 'read' || kind === 'write' || flags.includes('write') || CALLS.has(name);
 }
 
 function optionsOf({ leaderless }: Keyspace): WriteOptions | undefined {

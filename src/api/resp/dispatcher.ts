@@ -311,7 +311,7 @@ export class Dispatcher {
       }
       case 'later': {
         const joins = command.overlaps === true && this.#awaited === 'overlapping';
-        if ((replies.slots.size > 0 && !joins) || this.data.awaitsPeers(command)) return false;
+        if ((replies.slots.size > 0 && !joins) || this.data.awaitsBlockedClients(command)) return false;
         this.#answerLater(command, nowMs);
         return true;
       }

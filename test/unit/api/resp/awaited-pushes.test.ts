@@ -40,6 +40,25 @@ for (const keyspace of [{}, { partitions: 4, replicationFactor: 1 }]) {
   });
 }
 
+for (const keyspace of [{}, { replicationFactor: 1 }]) {
+  t.test(`a pipelined read in several steps follows the pop: ${JSON.stringify(keyspace)}`, async (t) => {
+    const { cluster, connect } = await start(t, keyspace);
+    const early: string[] = [];
+    for (const [waitsAt, pushesAt] of cluster.ids.flatMap((one) => cluster.ids.map((other) => [one, other] as const))) {
+      const [waiter, pusher] = [connect(waitsAt), connect(pushesAt)];
+      for (const read of ['KEYS *', 'RANDOMKEY', 'OBJECT IDLETIME k']) {
+        const ofNoKey = await pusher.ask(read);
+        const popped = waiter.ask('BLPOP k 0');
+        await cluster.sleep(20);
+        const reply = await pusher.ask('RPUSH k job', read);
+        if (reply !== ofNoKey) early.push(`BLPOP at ${waitsAt}, ${read} at ${pushesAt}: ${reply}`);
+        await popped;
+      }
+    }
+    t.strictSame(early, []);
+  });
+}
+
 t.test('only a push that an idle worker awaits is held, and by a stalled replica only once', async (t) => {
   const { cluster, connect } = await start(t);
   await cluster.lead('n1');
