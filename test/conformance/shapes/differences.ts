@@ -39,6 +39,29 @@ function areNear(ours: Tree, theirs: Tree, words: Words): boolean {
   return other > 0 && Math.abs(one - other) < (EXPIRY_STEP_S / 2) * (/^h?p/.test(words[0] ?? '') ? 1000 : 1);
 }
 
+const TIME_FIELD = /\n(idle|inactive|seen-time|active-time)\r/;
+
+/** Blanks the times of consumers and pending entries, apart from the -1 of a consumer that was never active. */
+function withoutTimes({ head, items }: Tree): Tree {
+  // A pending entry begins with its id, and ends with its time and its number of deliveries.
+  const isPendingEntry = /\n\d+-\d+\r/.test(items[0]?.head ?? '') && items.length >= 3;
+  const isTime = (at: number): boolean =>
+    isPendingEntry ? at === items.length - 2 : TIME_FIELD.test(items[at - 1]?.head ?? '');
+  const blank = (item: Tree): Tree => ({ ...item, head: item.head.replace(/^:\d+/, ':0') });
+  return { head, items: items.map((item, at) => (isTime(at) ? blank(item) : withoutTimes(item))) };
+}
+
+/** Gives our reply each `lag` that Valkey has derived from `entries-read`, or does not know for a stream that may be empty. */
+function withTheirLags(ours: Tree, theirs: Tree | undefined): Tree {
+  const items = ours.items.map((item, at) => {
+    const other = theirs?.items[at];
+    if (other === undefined || ours.items[at - 1]?.head !== '$3\r\nlag\r\n') return withTheirLags(item, other);
+    const isDerived = /^:\d/.test(item.head) && ours.items[at - 2]?.head.startsWith(':') === true;
+    return (other.head.startsWith(':') ? isDerived : item.head === ':0\r\n') ? other : item;
+  });
+  return { head: ours.head, items };
+}
+
 const has = (words: Words, options: string): boolean => words.some((word) => options.split(' ').includes(word));
 const failsWith =
   (error: RegExp) =>
@@ -58,8 +81,8 @@ export const DIFFERENCES: readonly Difference[] = [
       zrevrank zpopmin zpopmax zmpop zrange zrangestore zrevrange zrangebyscore zrevrangebyscore zrangebylex
       zrevrangebylex zcount zlexcount zremrangebyrank zremrangebyscore zremrangebylex zunion zunionstore zinter
       zinterstore zdiff zdiffstore zintercard geoadd geodist geohash geopos georadius georadius_ro georadiusbymember
-      georadiusbymember_ro geosearch geosearchstore xdel xsetid xlen xrange xrevrange xread xreadgroup xinfo xgroup
-      xack xpending xclaim xautoclaim blpop brpop blmove brpoplpush blmpop bzpopmin bzpopmax bzmpop restore
+      georadiusbymember_ro geosearch geosearchstore xdel xsetid xlen xrange xrevrange xread xreadgroup xgroup
+      xack xclaim xautoclaim blpop brpop blmove brpoplpush blmpop bzpopmin bzpopmax bzmpop restore
       subscribe unsubscribe psubscribe punsubscribe ssubscribe sunsubscribe publish spublish multi exec discard
       unwatch eval_ro evalsha_ro function fcall_ro monitor`,
   },
@@ -73,6 +96,7 @@ export const DIFFERENCES: readonly Difference[] = [
   },
   { commands: 'randomkey srandmember hrandfield zrandmember time', same: after(shapeOf) },
   { commands: 'ttl pttl expiretime pexpiretime httl hpttl hexpiretime hpexpiretime', same: areNear },
+  { commands: 'xinfo xpending', same: after(withoutTimes) },
   { commands: 'sort sort_ro', omits: (words) => has(words, 'BY') && has(words, 'ALPHA') },
   // Redis 8 differs from Valkey in these.
   {
@@ -147,6 +171,11 @@ export const DIFFERENCES: readonly Difference[] = [
   {
     commands: 'sort zrangestore zunionstore zinterstore zdiffstore georadius georadiusbymember geosearchstore',
     text: 'A result that is stored over a key of another type serves the clients that are blocked on the key. Valkey and Redis leave them waiting.',
+  },
+  {
+    commands: 'xinfo',
+    text: 'The `lag` of a group that is behind all entries of a stream is the length of the stream, whatever `entries-read` says, as in Redis 7.4.',
+    same: (ours, theirs) => after(withoutTimes)(withTheirLags(ours, theirs), theirs),
   },
   {
     commands: 'getex',
