@@ -30,7 +30,8 @@ import {
 } from './pinned/busy-cluster.js';
 import { FAR_MS } from './pinned/content.js';
 
-t.setTimeout(240_000);
+// Each release adds two tests.
+t.setTimeout(120_000 * RELEASES.length);
 t.jobs = 2; // The tests wait for the sweep of unfinished moves.
 
 /** The first release with a busy cluster, 0.5. */
