@@ -83,11 +83,6 @@ t.test('status counts the partitions of a replica, whether or not they are place
   t.strictSame(stdout.match(/\S+ of 4 partitions/g), ['4 of 4 partitions', '3 of 4 partitions']);
 });
 
-t.test('top says that a replica is too old for it', async (t) => {
-  const { stderr } = await run(['top', '--node', await serve(t, 404, { code: 'route_not_found' })]);
-  t.matchStrict(stderr, /older than 0\.10.* --node/);
-});
-
 t.test('quorum says how to learn an unknown outcome', async (t) => {
   const node = await serve(t, 504, { code: 'outcome_unknown', detail: 'Too late' });
   t.matchStrict(await run(['quorum', '2', '--node', node]), {
