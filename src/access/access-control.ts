@@ -4,14 +4,12 @@ import { systemClock, type Clock } from '../base/clock.js';
 import { KvorumError } from '../base/errors/error.js';
 import { systemScheduler, type Scheduler } from '../base/scheduler.js';
 import { TokenBuckets } from './token-buckets.js';
-import type { CommandCatalog } from './command-rules.js';
 import type { Requester } from './fair-queue.js';
 import type { Role } from './grants.js';
-import { Principal } from './principal.js';
+import { entitlementOf, NO_ENTITLEMENT, Principal, type Entitlement } from './principal.js';
 import { networkOf } from './quota.js';
-import { restrictionsOf } from './restrictions.js';
-import { hashToken, isPassword, passwordQueue, sameHash, tokenId } from './secrets.js';
-import type { KnownUsers, Token, User } from './users.js';
+import { hashToken, passwordAmong, passwordQueue, sameHash, tokenId } from './secrets.js';
+import { passwordsOf, type KnownUsers, type Token, type User } from './users.js';
 
 /** Size of the caches of correct and of wrong passwords, whose hits skip a tenth of a second of scrypt. */
 const VERIFIED_MAX = 10_000;
@@ -25,14 +23,17 @@ const NAME_LENGTH_MAX = 64;
 const SIGNED_MS_MAX = 300_000;
 /** The user name of a client that authenticates with a password alone, as in Redis. */
 export const DEFAULT_USER = 'default';
+/** Stands for the secret of a user with `nopass`, among the hashes of passwords. */
+const ANY_PASSWORD = 'nopass';
+const ADMINISTRATOR = entitlementOf({ grants: [{ role: 'admin' }] });
 
 export interface AccessControlOptions {
   /** The role of unauthenticated clients once users exist; null denies them everything. */
   readonly anonymous: Role | null;
   /** The topology's bootstrap user, valid until the cluster has users. With null, access is open until then. */
   readonly first: User | null;
-  /** The commands that the rules of users name. Without it, a user with rules has no rights. */
-  readonly commands?: CommandCatalog;
+  /** True if other machines can reach a client port that only logins protect. No user with `nopass` then logs in. Default: false. */
+  readonly isExposed?: boolean;
   /** True if metrics can be read without authentication. Default: false. */
   readonly openMetrics?: boolean;
   /** True if Sentinel's discovery needs no authentication. Default: false. */
@@ -43,7 +44,10 @@ export interface AccessControlOptions {
 
 interface Known {
   readonly created: number;
+  /** The principal of the user as a peer names it, which ends only with the user. */
   readonly principal: Principal;
+  /** The principal of each password, by its hash. */
+  readonly logins: ReadonlyMap<string, Principal>;
   readonly user: User;
 }
 
@@ -53,16 +57,16 @@ interface KnownToken {
   readonly owner: Known;
 }
 
-/** Authenticates clients against the cluster's users and tokens, and keeps their principals' grants current. */
+/** Authenticates clients against the cluster's users and tokens, and keeps their principals' rights current. */
 export class AccessControl {
   /** The principal shared by all unauthenticated clients. */
-  readonly anonymous = new Principal(null, null, []);
+  readonly anonymous = new Principal(null, null);
   readonly #options: AccessControlOptions;
   readonly #clock: Clock;
   readonly #scheduler: Scheduler;
   readonly #users = new Map<string, Known>();
   readonly #tokens = new Map<string, KnownToken>();
-  /** Cache of correct passwords: maps an HMAC of name and password to the user's password hash at that time. */
+  /** Cache of correct passwords: maps an HMAC of name and password to the hash of that password. */
   readonly #verified = new Map<string, string>();
   /** Cache of wrong passwords, so that a program which repeats an outdated one uses up no guesses. */
   readonly #wrong = new Map<string, string>();
@@ -72,12 +76,14 @@ export class AccessControl {
   readonly #unchecked = new Map<string, number>();
   readonly #key = randomBytes(32);
   /** The principal of another replica's own signed requests. */
-  readonly #replica = new Principal('~replica', null, [{ role: 'admin' }]);
+  readonly #replica = new Principal('~replica', null, ADMINISTRATOR);
   /** Returns the error for clients while the cluster's users are unknown here; null once they are known. */
   #missing: (() => KvorumError | null) | null = null;
   /** Resolves when the user list is up to date after a restart; null once it is. */
   #update: Promise<void> | null = null;
   #secret: string | null = null;
+  /** The entitlement of the topology's role for clients without a login. */
+  #ofRole: Entitlement | undefined;
   readonly #watchers = new Set<() => void>();
   #stopTimer: () => void = () => undefined;
 
@@ -116,6 +122,29 @@ export class AccessControl {
 
   get users(): readonly User[] {
     return [...this.#users.values()].map(({ user }) => user);
+  }
+
+  /** The unexpired tokens. */
+  get tokens(): readonly Token[] {
+    return [...this.#tokens.values()].map(({ token }) => token);
+  }
+
+  /** The role of the topology for clients without a login. */
+  get anonymousRole(): Role | null {
+    return this.#options.anonymous;
+  }
+
+  get isExposed(): boolean {
+    return this.#options.isExposed === true;
+  }
+
+  /** True if any password logs in as this user. */
+  needsNoPassword(name: string): boolean {
+    return this.#loginOf(name, ANY_PASSWORD) !== null;
+  }
+
+  #loginOf(name: string, hash: string): Principal | null {
+    return this.#users.get(name)?.logins.get(hash) ?? null;
   }
 
   /** The principal of user `name`, for permission queries; null if there is no such user. */
@@ -161,34 +190,40 @@ export class AccessControl {
     for (const onChanged of this.#watchers) onChanged();
   }
 
+  /** As in Redis, a client without a login is the user `default` if that user has `nopass`. */
   #followAnonymous(): void {
-    const role = this.#missing !== null ? null : this.isOpen ? 'admin' : this.#options.anonymous;
-    this.anonymous.become(role === null ? [] : [{ role }]);
+    const role = this.#options.anonymous;
+    const granted =
+      this.#loginOf(DEFAULT_USER, ANY_PASSWORD)?.entitlement ??
+      (role === null ? NO_ENTITLEMENT : (this.#ofRole ??= entitlementOf({ grants: [{ role }] })));
+    this.anonymous.become(this.#missing !== null ? NO_ENTITLEMENT : this.isOpen ? ADMINISTRATOR : granted);
   }
 
   #followUsers(users: KnownUsers['users']): void {
-    const names = new Set(users.map(({ name }) => name));
-    for (const [name, { principal }] of this.#users) {
-      if (names.has(name)) continue;
-      principal.end();
+    const byName = new Map(users.map((user) => [user.name, user]));
+    for (const [name, known] of this.#users) {
+      const user = byName.get(name);
+      if (user !== undefined && !endsLogins(known, user)) continue;
+      for (const principal of [known.principal, ...known.logins.values()]) principal.end();
       this.#users.delete(name);
     }
     for (const user of users) {
-      let known = this.#users.get(user.name);
-      if (known !== undefined && endsLogins(known, user)) {
-        known.principal.end();
-        known = undefined;
-      }
-      const principal = known?.principal ?? new Principal(user.name, null, []);
-      if (principal !== known?.principal || !isDeepStrictEqual(known.user, user)) this.#entitle(principal, user);
-      this.#users.set(user.name, { created: user.created, principal, user });
+      const known = this.#users.get(user.name);
+      if (!isDeepStrictEqual(known?.user, user)) this.#users.set(user.name, this.#knownAfter(known, user));
     }
   }
 
-  #entitle(principal: Principal, user: User): void {
-    const { commands } = this.#options;
-    if (user.disabled === true || (user.commands !== undefined && commands === undefined)) principal.become([]);
-    else principal.become(user.grants, restrictionsOf(user, commands ?? new Map()));
+  /** Ends the principals of the passwords that are gone, and gives the other principals the user's present rights. */
+  #knownAfter(before: Known | undefined, user: KnownUsers['users'][number]): Known {
+    const { created, disabled, name, nopass } = user;
+    const hashes =
+      disabled === true ? [] : [...hashesOf(user), ...(nopass === true && !this.isExposed ? [ANY_PASSWORD] : [])];
+    const logins = new Map(hashes.map((hash) => [hash, before?.logins.get(hash) ?? new Principal(name, null)]));
+    for (const [hash, login] of before?.logins ?? []) if (!logins.has(hash)) login.end();
+    const principal = before?.principal ?? new Principal(name, null);
+    const entitlement = disabled === true ? NO_ENTITLEMENT : entitlementOf(user);
+    for (const each of [principal, ...logins.values()]) each.become(entitlement);
+    return { created, principal, logins, user };
   }
 
   #followTokens(tokens: readonly Token[]): void {
@@ -205,8 +240,8 @@ export class AccessControl {
     for (const token of valid.values()) {
       const owner = this.#users.get(token.user);
       if (owner === undefined) continue;
-      const principal = this.#tokens.get(token.id)?.principal ?? new Principal(token.user, token.id, []);
-      principal.become(owner.principal.grants, owner.principal.restrictions);
+      const principal = this.#tokens.get(token.id)?.principal ?? new Principal(token.user, token.id);
+      principal.become(owner.principal.entitlement);
       this.#tokens.set(token.id, { principal, token, owner });
     }
     this.#stopTimer();
@@ -264,17 +299,16 @@ export class AccessControl {
    */
   byPassword(name: string, password: string, address = ''): Principal | null | Promise<Principal | null> {
     if (this.#update !== null) return this.#update.then(() => this.byPassword(name, password, address));
+    const open = this.#loginOf(name, ANY_PASSWORD);
     if (tokenId(password) !== null) {
       const found = this.#ownerOf(password);
-      return found?.user === name || name === DEFAULT_USER ? found : null;
+      return (found?.user === name || name === DEFAULT_USER ? found : null) ?? open;
     }
+    if (open !== null) return open;
     const key = createHmac('sha256', this.#key).update(`${name}\0${password}`).digest('base64');
-    const known = this.#users.get(name);
-    const verified = this.#verified.get(key);
-    if (known !== undefined && verified !== undefined && verified === known.user.password?.hash) {
-      return known.user.disabled === true ? null : known.principal;
-    }
-    if (this.#wrong.get(key) === (known?.user.password?.hash ?? '')) return null;
+    const verified = this.#loginOf(name, this.#verified.get(key) ?? '');
+    if (verified !== null) return verified;
+    if (this.#wrong.get(key) === this.#stateOf(name)) return null;
     const underWay = this.#verifying.get(key);
     if (underWay !== undefined) return underWay;
     const requester = { network: networkOf(address), user: name.slice(0, NAME_LENGTH_MAX + 1) };
@@ -305,32 +339,38 @@ export class AccessControl {
   /** Checks a password with scrypt. The guess is charged beforehand, and refunded if it is correct. */
   async #verify(key: string, requester: Requester, password: string): Promise<Principal | null> {
     this.#guesses.take(guesserOf(requester), 1, this.#clock.monotonicMs());
-    const kept = this.#users.get(requester.user)?.user.password ?? null;
-    if (!(await isPassword(password, kept)) || kept === null) {
-      remember(this.#wrong, key, kept?.hash ?? '');
+    const { user: name } = requester;
+    const [user, state] = [this.#users.get(name)?.user, this.#stateOf(name)];
+    const found = await passwordAmong(password, user === undefined ? [] : passwordsOf(user));
+    if (found === null) {
+      remember(this.#wrong, key, state);
       return null;
     }
     this.#guesses.take(guesserOf(requester), -1, this.#clock.monotonicMs());
-    remember(this.#verified, key, kept.hash);
-    const known = this.#users.get(requester.user);
-    if (known === undefined) return null; // The user was removed during the check.
+    remember(this.#verified, key, found.hash);
+    const login = this.#loginOf(name, found.hash);
     // Each replica salts the topology's password itself, so that hash changes when the cluster agrees on the user.
-    if (known.user.password?.hash !== kept.hash) return await this.#verify(key, requester, password);
-    return known.user.disabled === true ? null : known.principal;
+    return login === null && this.#stateOf(name) !== state ? await this.#verify(key, requester, password) : login;
   }
+
+  /** Changes whenever a wrong password may have become a correct one. */
+  #stateOf(name: string): string {
+    const user = this.#users.get(name)?.user;
+    return user === undefined ? '' : hashesOf(user).join();
+  }
+}
+
+function hashesOf(user: User): readonly string[] {
+  return passwordsOf(user).map(({ hash }) => hash);
 }
 
 function isDisabledSince(before: User, after: User): boolean {
   return after.disabled === true && before.disabled !== true;
 }
 
-/**
- * True if the logins by password end: the name was created again, has another password, or was disabled. The topology's user
- * (revision 0) lasts only if the cluster stores this replica's own hash, since any other may be that of another password.
- */
+/** True if all logins by password end: the name was created again, or the user was disabled. The topology's user has revision 0. */
 function endsLogins({ created, user: before }: Known, after: KnownUsers['users'][number]): boolean {
-  const isOther = (created !== 0 && created !== after.created) || before.password?.hash !== after.password?.hash;
-  return isOther || isDisabledSince(before, after);
+  return (created !== 0 && created !== after.created) || isDisabledSince(before, after);
 }
 
 function tooManyGuesses(waitMs: number): KvorumError {

@@ -1,27 +1,39 @@
-// The command rules of Redis' ACL, such as `-@all +@read -keys +client|id`. The last rule that matches a command decides.
+// The command rules of Redis' ACL, such as `-@all +@read -keys +client|id +select|0`. The last rule that matches a command decides.
 
-/** The ACL categories of each command and subcommand that rules can deny. A subcommand is named like `client|id`. */
-export type CommandCatalog = ReadonlyMap<string, readonly string[]>;
+import { isInCategory } from './command-catalog.js';
 
-/** True if the rule, without its sign, names the command, its container or one of its categories. */
-export function isAbout(rule: string, command: string, categories: readonly string[]): boolean {
+/** True if the rule, whatever its sign, names the command, its container, or a category of either. */
+export function isAbout(rule: string, command: string): boolean {
   const target = rule.slice(1);
-  if (target.startsWith('@')) return target === '@all' || categories.includes(target.slice(1));
-  return command === target || (command[target.length] === '|' && command.startsWith(target));
+  const [container = command] = command.split('|', 1);
+  if (!target.startsWith('@')) return target === command || target === container;
+  return target === '@all' || [command, container].some((name) => isInCategory(name, target.slice(1)));
 }
 
-export function allows(rules: readonly string[], command: string, categories: readonly string[]): boolean {
-  return rules.findLast((rule) => isAbout(rule, command, categories))?.startsWith('+') === true;
+export function allows(rules: readonly string[], command: string): boolean {
+  return rules.findLast((rule) => isAbout(rule, command))?.startsWith('+') === true;
 }
 
-/** Appends rules. Each drops the earlier ones that it overrides, so the list never outgrows the catalog. */
+/** The first arguments with which the rules allow a command that they otherwise deny, as `+select|0` does. */
+export function firstArgumentsOf(rules: readonly string[], command: string): readonly string[] {
+  const start = `+${command}|`;
+  const later = rules.slice(rules.findLastIndex((rule) => isAbout(rule, command)) + 1);
+  return later.flatMap((rule) => (rule.startsWith(start) ? rule.slice(start.length) : []));
+}
+
+/** Appends rules. Each drops the earlier ones with its name or with a subcommand of that name, as in Redis' listing. */
 export function withRules(rules: readonly string[], ...added: readonly string[]): readonly string[] {
-  return added.reduce(
-    (before, rule) => [...before.filter((each) => !rule.endsWith('@all') && each.slice(1) !== rule.slice(1)), rule],
-    rules,
-  );
+  const isReplaced = (earlier: string, name: string): boolean =>
+    name === '@all' || `${earlier}|`.startsWith(`${name}|`, 1);
+  return added.reduce((before, rule) => [...before.filter((each) => !isReplaced(each, rule.slice(1))), rule], rules);
+}
+
+/** Appends a denial for each of the commands that the rules allow, with any first argument or with some. */
+export function without(rules: readonly string[], commands: readonly string[]): readonly string[] {
+  const allowed = commands.filter((name) => allows(rules, name) || firstArgumentsOf(rules, name).length > 0);
+  return withRules(rules, ...allowed.map((name) => `-${name}`));
 }
 
 export function isCommandRule(value: unknown): value is string {
-  return typeof value === 'string' && /^[+-]@?[a-z_|-]{1,64}$/.test(value);
+  return typeof value === 'string' && /^[+-][^\t-\r \0]+$/.test(value);
 }

@@ -1,4 +1,3 @@
-import { Buffer } from 'node:buffer';
 import { isKeyspaceOrLike } from '../base/databases.js';
 
 /** The roles in ascending order; each includes the rights of those before it. */
@@ -16,16 +15,6 @@ export interface Grant {
   readonly keyspace?: string;
   /** The key prefix to which the grant is limited; absent means all keys. */
   readonly prefix?: string;
-}
-
-/** A user's effective rights in one keyspace. Prefixes are byte strings, like keys. */
-export interface KeyRights {
-  /** Whether all keys of the keyspace may be read, and written. */
-  readonly reads: boolean;
-  readonly writes: boolean;
-  /** Prefixes of the keys that may be read, and written. */
-  readonly readPrefixes: readonly string[];
-  readonly writePrefixes: readonly string[];
 }
 
 /** True for the roles that take neither a keyspace nor a prefix. */
@@ -47,21 +36,6 @@ export function keyGrants(grants: readonly Grant[]): readonly KeyGrant[] {
 /** The grants that apply to a keyspace. A grant for the default keyspace also covers the undeclared databases. */
 export function grantsIn(grants: readonly Grant[], keyspace: string): readonly KeyGrant[] {
   return keyGrants(grants).filter((grant) => isKeyspaceOrLike(keyspace, grant.keyspace ?? keyspace));
-}
-
-export function rightsIn(grants: readonly Grant[], keyspace: string): KeyRights {
-  const here = grantsIn(grants, keyspace);
-  const writing = here.filter(({ role }) => role !== 'read');
-  return {
-    reads: here.some(({ prefix }) => prefix === undefined),
-    writes: writing.some(({ prefix }) => prefix === undefined),
-    readPrefixes: here.flatMap(prefixBytes),
-    writePrefixes: writing.flatMap(prefixBytes),
-  };
-}
-
-function prefixBytes({ prefix }: Grant): readonly string[] {
-  return prefix === undefined ? [] : [Buffer.from(prefix).toString('latin1')];
 }
 
 /** True if one of the prefixes covers every key in [start, end); a null `end` means no upper bound. */

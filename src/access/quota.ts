@@ -64,7 +64,7 @@ export class Quota {
 /** The key under which a client is charged; null for administrators and archivers, who must get in whatever others do. */
 export function quotaName(principal: Principal, address: string): string | null {
   if (principal.user === null) return networkOf(address);
-  return principal.isAdmin || principal.backsUp ? null : `user ${principal.user}`;
+  return principal.rights.administers || principal.entitlement.backsUp ? null : `user ${principal.user}`;
 }
 
 /** The network that an address is limited as: the address itself for IPv4, its /64 prefix for IPv6. */

@@ -11,6 +11,14 @@ export interface PasswordHash {
   readonly hash: string;
 }
 
+/** One password of a user. With `isOfSha256`, scrypt was given the password's SHA-256 in hexadecimal, which is all that `#hash` tells. */
+export interface Password extends PasswordHash {
+  readonly isOfSha256: boolean;
+}
+
+/** A password, or its SHA-256 in hexadecimal. */
+export type Secret = { readonly text: string } | { readonly sha256: string };
+
 /** The scrypt cost of new hashes: 32 MiB and about a tenth of a second per guess. */
 const COST = 2 ** 15;
 const BLOCK = 8;
@@ -21,7 +29,7 @@ const RUNNING_MAX = 2;
 /** Maximum number of queued scrypt runs; further ones are refused. */
 const WAITING_MAX = 64;
 const PASSWORD_BYTES_MIN = 8;
-const PASSWORD_BYTES_MAX = 512;
+export const PASSWORD_BYTES_MAX = 512;
 
 /** The queue through which every scrypt run of the process passes. */
 export const passwordQueue = new FairQueue(RUNNING_MAX, WAITING_MAX);
@@ -42,23 +50,72 @@ export async function hashPassword(password: string): Promise<PasswordHash> {
 }
 
 /** A dummy hash checked for unknown users, so that timing does not reveal which users exist. */
-const NO_USER: PasswordHash = {
+const NO_USER: Password = {
+  isOfSha256: true,
   cost: COST,
   salt: randomBytes(SALT_BYTES).toString('base64'),
   hash: randomBytes(HASH_BYTES).toString('base64'),
 };
 
-/** Hashes a user's next password. The same password keeps its hash, so that setting it again closes no connection. */
-export async function rehashPassword(password: string, kept: PasswordHash | null): Promise<PasswordHash> {
-  const isSame = kept !== null && (await passwordQueue.run(NEW_PASSWORDS, () => isPassword(password, kept)));
-  return isSame ? kept : await hashPassword(password);
+/** The input of scrypt; null if the secret does not tell it. */
+function inputOf(secret: Secret, isOfSha256: boolean): string | null {
+  if ('sha256' in secret) return isOfSha256 ? secret.sha256 : null;
+  return isOfSha256 ? createHash('sha256').update(secret.text).digest('hex') : secret.text;
 }
 
-/** Verifies a password off the event loop, in about a tenth of a second. Call it from a `passwordQueue` task. */
-export async function isPassword(password: string, kept: PasswordHash | null): Promise<boolean> {
-  const { cost, hash, salt } = kept ?? NO_USER;
-  const found = await derive(password, Buffer.from(salt, 'base64'), cost);
-  return timingSafeEqual(found, Buffer.from(hash, 'base64')) && kept !== null;
+/**
+ * Hashes and compares the passwords of one request, off the event loop. Each run of scrypt takes a tenth of a second, so the
+ * passwords of a user share their salt, and no run is repeated.
+ */
+export class PasswordHasher {
+  readonly #derived = new Map<string, Buffer>();
+  readonly #takesSha256: boolean;
+  readonly #run: (task: () => Promise<Buffer>) => Promise<Buffer>;
+
+  /** Without `takesSha256`, an only password is hashed as release 0.10 reads it. `run` queues a run of scrypt. */
+  constructor(
+    takesSha256: boolean,
+    run = (task: () => Promise<Buffer>): Promise<Buffer> => passwordQueue.run(NEW_PASSWORDS, task),
+  ) {
+    this.#takesSha256 = takesSha256;
+    this.#run = run;
+  }
+
+  async #derive(input: string, { cost, salt }: Omit<PasswordHash, 'hash'>): Promise<Buffer> {
+    const key = `${cost} ${salt} ${input}`;
+    const derived = this.#derived.get(key) ?? (await this.#run(() => derive(input, Buffer.from(salt, 'base64'), cost)));
+    this.#derived.set(key, derived);
+    return derived;
+  }
+
+  /** The stored passwords that the secret is. */
+  async matching(secret: Secret, stored: readonly Password[]): Promise<readonly Password[]> {
+    const found: Password[] = [];
+    for (const each of stored) {
+      const input = inputOf(secret, each.isOfSha256);
+      if (input !== null && timingSafeEqual(await this.#derive(input, each), Buffer.from(each.hash, 'base64')))
+        found.push(each);
+    }
+    return found;
+  }
+
+  /** Hashes a new password of the user that has or had `others`. */
+  async hash(secret: Secret, others: readonly Password[], isOnly: boolean): Promise<Password> {
+    const isOfSha256 = this.#takesSha256 || !isOnly || 'sha256' in secret;
+    const { cost = COST, salt = randomBytes(SALT_BYTES).toString('base64') } =
+      others.find((each) => each.isOfSha256) ?? {};
+    const hash = await this.#derive(inputOf(secret, isOfSha256) ?? '', { cost, salt });
+    return { cost, salt, hash: hash.toString('base64'), isOfSha256 };
+  }
+}
+
+/** The stored password that `text` is, or null. Takes as long for a user without one. Call it from a `passwordQueue` task. */
+export async function passwordAmong(text: string, stored: readonly Password[]): Promise<Password | null> {
+  const [found = null] = await new PasswordHasher(true, (task) => task()).matching(
+    { text },
+    stored.length > 0 ? stored : [NO_USER],
+  );
+  return found;
 }
 
 function derive(password: string, salt: Buffer, cost: number): Promise<Buffer> {

@@ -1,18 +1,27 @@
 import { KvorumError } from '../base/errors/error.js';
-import { CHANNELS } from './denied-commands.js';
-import { isAdmin, isBackupGrant, type Grant } from './grants.js';
-import type { PasswordHash } from './secrets.js';
+import { isBackupGrant, type Grant } from './grants.js';
+import { Rights } from './rights.js';
+import { selectorsOf } from './role-selectors.js';
+import type { Password, PasswordHash } from './secrets.js';
+import type { Selector } from './selectors.js';
 
+/** A user as the system group stores it. Its rights are those of `selectorsOf` in role-selectors.ts. */
 export interface User {
   readonly name: string;
-  /** The user's password hash; null if the user authenticates only with tokens. */
+  /** A hash of the password itself: that of the topology, of `reset-admin`, or from below feature level 10. */
   readonly password: PasswordHash | null;
+  /** The hashes of the SHA-256 of its other passwords. */
+  readonly hashes?: readonly PasswordHash[];
+  /** Set if any password logs in. */
+  readonly nopass?: true;
+  /** The selectors of ACL SETUSER, beside which the grants hold. */
+  readonly selectors?: readonly Selector[];
   readonly grants: readonly Grant[];
-  /** The commands that the user may not run despite its grants (denied-commands.ts); absent if there are none. */
+  /** The commands that the user may not run despite its selectors and grants (denied-commands.ts); absent if there are none. */
   readonly denied?: readonly string[];
-  /** The rules of ACL SETUSER (command-rules.ts), outside of which the user runs no command; absent if its grants decide. */
+  /** Stored by release 0.10: the command rules outside of which the grants give nothing. */
   readonly commands?: readonly string[];
-  /** The prefixes of the user's channels, the empty one for all; absent if its grants decide. */
+  /** Stored by release 0.10: the prefixes of the user's channels, the empty one for all. */
   readonly channels?: readonly string[];
   /** Set while the user may not authenticate. */
   readonly disabled?: true;
@@ -38,13 +47,32 @@ export interface KnownUsers {
   readonly secret: string | null;
 }
 
-/** True if the user can log in by password and manage the users. */
-export function managesUsers({ commands, denied = [], disabled, grants, password }: User): boolean {
-  const hasAllCommands = commands === undefined && denied.every((name) => name === CHANNELS);
-  return isAdmin(grants) && hasAllCommands && password !== null && disabled !== true;
+export function passwordsOf({ hashes = [], password }: User): readonly Password[] {
+  return [
+    ...(password === null ? [] : [{ ...password, isOfSha256: false }]),
+    ...hashes.map((each) => ({ ...each, isOfSha256: true })),
+  ];
 }
 
-/** True if the user has rules about commands or channels, or the role backup. */
+/** A copy of `user` with exactly these passwords, of which at most one is not hashed by its SHA-256. */
+export function withPasswords({ hashes: _before, ...user }: User, passwords: readonly Password[]): User {
+  const stored = (wanted: boolean): readonly PasswordHash[] =>
+    passwords.flatMap(({ isOfSha256, ...hash }) => (isOfSha256 === wanted ? hash : []));
+  const hashes = stored(true);
+  return { ...user, password: stored(false)[0] ?? null, ...(hashes.length > 0 && { hashes }) };
+}
+
+/** True if the user can log in by password, and has all commands and keys. */
+export function managesUsers(user: User): boolean {
+  return user.disabled !== true && passwordsOf(user).length > 0 && new Rights(selectorsOf(user)).isAdmin;
+}
+
+/** True if the user has a field that release 0.10 would ignore. */
+export function needsAclLevel({ hashes, nopass, selectors }: User): boolean {
+  return hashes !== undefined || nopass !== undefined || selectors !== undefined;
+}
+
+/** True if the user has the rules of release 0.10 about commands or channels, or the role backup. */
 export function hasRules({ channels, commands, grants }: User): boolean {
   return channels !== undefined || commands !== undefined || grants.some(isBackupGrant);
 }

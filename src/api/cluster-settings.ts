@@ -2,6 +2,7 @@
 import { savedUser } from '../transfer/backup/format/access.js';
 import { optionsOf, type ClusterSettings, type SavedKeyspace } from '../transfer/backup/format/settings.js';
 import { historyText } from '../replica/routing/position/text.js';
+import { ACL_LEVEL } from '../kv/feature-level.js';
 import type { Keyspace, Router } from '../replica/router.js';
 
 /**
@@ -50,6 +51,7 @@ export function settingsOf(router: Router, current: boolean): ClusterSettings {
       current,
       ...(router.system !== undefined && { takes_denials: true }),
       takes_rules: true,
+      ...((router.featureLevel?.current ?? ACL_LEVEL) >= ACL_LEVEL && { takes_selectors: true }),
       users: users.map(({ created: _created, ...user }) => savedUser(user)),
       tokens,
     },

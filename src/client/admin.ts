@@ -30,7 +30,7 @@ import { defined, query } from './query.js';
 import type { FailoversView, Promoted, PromoteOptions, QuorumChanged, QuorumView } from './quorum.js';
 import type { ClusterRequest, Requests } from './requests.js';
 import type { CertificateView, Health, KeyspaceView, Status } from './status.js';
-import type { NewUser, TokenCreated, TokenView, UserCreated, UserGrant, UserView } from './users.js';
+import type { NewUser, TokenCreated, TokenView, UserCreated, UserGrant, UsersLoaded, UserView } from './users.js';
 import type { BoundOptions } from '../base/eviction.js';
 import { databaseName } from '../base/databases.js';
 
@@ -552,6 +552,16 @@ export class AdminClient {
   async createUser(user: NewUser, options: CallOptions = {}): Promise<UserCreated> {
     checkOptions('createUser', options, CALL);
     return (await this.#change('POST', '/admin/users', { ...user }, options)) as unknown as UserCreated;
+  }
+
+  /** Creates or replaces the users of the lines of a Redis ACL file, all or none. */
+  async loadUsers(
+    lines: readonly string[],
+    options: CallOptions & { readonly dryRun?: boolean } = {},
+  ): Promise<UsersLoaded> {
+    checkOptions('loadUsers', options, [...CALL, 'dryRun']);
+    const { dryRun = false, ...call } = options;
+    return (await this.#change('POST', '/admin/acl', { lines, dry_run: dryRun }, call)) as unknown as UsersLoaded;
   }
 
   /** Deletes a user and all its tokens. Open connections lose their rights immediately. */

@@ -40,14 +40,25 @@ export interface UserView {
   /** Whether the user has a password. If not, only tokens authenticate it. */
   readonly password: boolean;
   readonly disabled: boolean;
+  /** Set if any password logs in. */
+  readonly nopass?: true;
+  /** The selectors of ACL SETUSER, which hold beside the grants; absent if there are none. */
+  readonly rules?: string;
   /** The Redis commands that the user is denied despite its grants; absent if there are none. */
   readonly denied?: readonly string[];
-  /** The rules of ACL SETUSER that limit the user's commands; absent if there are none. */
+  /** The command rules that release 0.10 has stored, which limit the grants. */
   readonly commands?: readonly string[];
-  /** The prefixes of the user's channels, the empty one for all; absent if its grants decide. */
+  /** The prefixes of the user's channels that release 0.10 has stored, the empty one for all. */
   readonly channels?: readonly string[];
   /** The number of the user's tokens. */
   readonly tokens: number;
+}
+
+export interface UsersLoaded {
+  /** The users as the lines make them. A user that existed is replaced, and loses its tokens. */
+  readonly users: readonly (UserView & { readonly replaces: boolean; readonly revoked_tokens: number })[];
+  /** Has `default` if its line has `nopass`, which would let in every client. */
+  readonly skipped: readonly string[];
 }
 
 export interface NewUser extends Partial<UserGrant> {

@@ -167,7 +167,10 @@ export function keyArguments({ keys, movableKeys }: KeySpec, args: ArgumentList)
 const ASTERISK = 0x2a;
 
 /** True if a call may read keys that it derives from a pattern, as SORT does with BY and GET. */
-export function derivesKeys({ arguments: declared, flags }: Description, args: ArgumentList): boolean {
+export function derivesKeys(
+  { arguments: declared, flags }: Pick<Description, 'arguments' | 'flags'>,
+  args: ArgumentList,
+): boolean {
   if (!flags.includes('movablekeys') || declared?.some(({ type }) => type === 'pattern') !== true) return false;
   for (let at = 1; at < args.length; at++) if (args.at(at)?.includes(ASTERISK) === true) return true;
   return false;

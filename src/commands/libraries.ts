@@ -17,13 +17,6 @@ export interface FoundFunction {
 
 export const OVER_LIMITS: ErrorReply = { error: `ERR ${LIBRARY_LIMITS}` };
 
-/** The roles that subcommands of FUNCTION need. The other subcommands check one only if they reveal or change a library. */
-export const LIBRARY_ROLES: ReadonlyMap<string, 'read' | 'write'> = new Map([
-  ['function|dump', 'read'],
-  ['function|load', 'write'],
-  ['function|restore', 'write'],
-]);
-
 /** Running totals of libraries, for checking the cluster's limits. */
 export class LibraryTotals {
   #libraries = 0;

@@ -1,34 +1,21 @@
-import { NO_KEYSPACE, type Principal } from '../access/principal.js';
-import type { ScriptCaller, ScriptRights } from '../kv/script-caller.js';
-import { wordOf } from './arguments.js';
+import type { Principal } from '../access/principal.js';
+import type { Rights } from '../access/rights.js';
+import { scriptRightsOf, type ScriptRights } from '../access/script-rights.js';
+import { ACL_LEVEL } from '../kv/feature-level.js';
 
-const EVERYTHING: readonly string[] = [''];
+/** The rights of a user are encoded once for each keyspace, and not for each script. */
+const encoded = new WeakMap<Rights, Map<string, ScriptRights>>();
 
-export function scriptCallerOf(principal: Principal, keyspace: string, database: number, toldUs = 0): ScriptCaller {
-  if (principal.unlimited) return { database, rights: null, toldUs };
-  const keys = principal.rightsIn(keyspace);
-  const channels = principal.rightsIn(NO_KEYSPACE);
-  const rights = {
-    write: keys.writes ? EVERYTHING : keys.writePrefixes,
-    publish: channels.writes ? EVERYTHING : channels.writePrefixes,
-    subscribe: channels.reads ? EVERYTHING : channels.readPrefixes,
-    ...(principal.denied.length > 0 && { denied: principal.denied }),
-  };
-  return { database, rights, toldUs };
+/** The rights with which a script of the principal runs in a keyspace. */
+export function rightsOfScripts({ rights, user }: Principal, keyspace: string, level: number): ScriptRights {
+  const name = user ?? 'default';
+  if (level < ACL_LEVEL) return cached(rights, `${keyspace} 0.10`, () => scriptRightsOf(name, keyspace, rights, true));
+  return cached(rights, keyspace, () => scriptRightsOf(name, keyspace, rights, false));
 }
 
-/** True if a script's caller may perform `action` on `name`, a key or a channel as a byte string. */
-export function callerMay(
-  { rights }: ScriptCaller,
-  action: Exclude<keyof ScriptRights, 'denied'>,
-  name: string,
-): boolean {
-  return rights === null || rights[action].some((prefix) => name.startsWith(prefix));
-}
-
-/** The name of the command, or of the subcommand in its first argument, if the caller is denied it; otherwise null. */
-export function deniedName({ rights }: ScriptCaller, command: string, first: Uint8Array | undefined): string | null {
-  if (rights?.denied === undefined) return null;
-  const subcommand = `${command}|${wordOf(first)}`;
-  return rights.denied.find((name) => name === command || name === subcommand) ?? null;
+function cached(rights: Rights, key: string, make: () => ScriptRights): ScriptRights {
+  const known = encoded.get(rights) ?? new Map<string, ScriptRights>();
+  const found = known.get(key) ?? make();
+  encoded.set(rights, known.set(key, found));
+  return found;
 }

@@ -5,7 +5,6 @@ import type { ScriptCaller } from '../kv/script-caller.js';
 import type { ScriptMessage } from '../kv/types.js';
 import { stringOf, wordOf } from './arguments.js';
 import type { Budget } from './budget.js';
-import { callerMay } from './script-caller.js';
 import type { KnownSubscriptions } from './script-replica.js';
 import type { Reply } from './types.js';
 
@@ -37,7 +36,7 @@ export function answerPubSub(
   const kind = word.startsWith('shard') ? 'shard' : 'channel';
   const mayRead = (name: string): boolean => {
     budget.chargeLocal(NAME_WORK + name.length);
-    return callerMay(caller, 'subscribe', name);
+    return caller.rights?.rights.hears(name) ?? true;
   };
   switch (word) {
     case 'numpat':

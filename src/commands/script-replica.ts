@@ -1,3 +1,4 @@
+import type { Denial } from '../access/rights.js';
 import type { ScriptCaller } from '../kv/script-caller.js';
 import type { Reply } from './types.js';
 
@@ -17,4 +18,6 @@ export interface ScriptReplica {
   readonly subscriptions: KnownSubscriptions;
   /** Runs a command about the server, such as COMMAND. Null while the replica does not serve the Redis protocol. */
   serverCommand: ((name: string, args: readonly Uint8Array[], caller: ScriptCaller) => Reply) | null;
+  /** Records a denied command in ACL LOG. Absent while the replica does not serve the Redis protocol. */
+  onDenied?: (denial: Denial, caller: ScriptCaller) => void;
 }

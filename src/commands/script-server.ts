@@ -1,4 +1,7 @@
 import { latin1ToBytes } from '../../native-like/bytes/index.js';
+import { CATALOG } from '../access/command-catalog.js';
+import { denialText, type AccessRequest, type Denial } from '../access/rights.js';
+import { READ, READ_WRITE } from '../access/selectors.js';
 import { REDIS_VERSION } from '../base/redis-version.js';
 import { imitatesSentinel, RESERVED_CHANNEL } from '../base/sentinel-events.js';
 import { CommandAborted } from '../kv/containment.js';
@@ -9,17 +12,15 @@ import { VERSION } from '../version.js';
 import { parseWait, parseWaitAof } from './acknowledgements.js';
 import { integerOf, stringOf, wordOf } from './arguments.js';
 import type { Budget } from './budget.js';
+import { CallAccess, fullName, wordsOf } from './call-access.js';
 import { calledCommand } from './container.js';
-import { derivesKeys } from './facts.js';
-import { LIBRARY_ROLES } from './libraries.js';
 import { memoryUsage, samplesOf } from './memory-usage.js';
 import { isError, NOT_AN_INTEGER, NOT_IN_SCRIPTS, wrongArity, type ErrorReply, type Unsupported } from './replies.js';
 import { sizeOfReply } from './reply-limit.js';
-import { callerMay, deniedName } from './script-caller.js';
 import { answerPubSub, countReceivers } from './script-channels.js';
 import type { ScriptReplica } from './script-replica.js';
 import { timeReply, type RequestTime } from './script-time.js';
-import { callNamed, hasArity, keysOf, refusalOfUnknown } from './table.js';
+import { callNamed, hasArity, refusalOfUnknown } from './table.js';
 import type { Transaction } from './transaction.js';
 import type { CallSpec, Reply } from './types.js';
 import { ScriptBound, type FullKeyspace } from './script-bound.js';
@@ -49,7 +50,6 @@ export interface ScriptHost {
 export const UNKNOWN_IN_SCRIPT = 'ERR Unknown Redis command called from script';
 export const WRONG_ARITY: ErrorReply = { error: 'ERR Wrong number of args calling Redis command from script' };
 const READ_ONLY: ErrorReply = { error: 'ERR Write commands are not allowed from read-only scripts.' };
-const NO_CHANNEL: ErrorReply = { error: 'ERR ACL failure in script: No permissions to access a channel' };
 const NOT_LOCAL: Unsupported = {
   reason: 'Script attempted to access a non local key in a cluster node',
   advice: 'With partitions, each key of a script needs the {tag} of a key in KEYS',
@@ -62,6 +62,8 @@ const OTHER_KEYSPACE: Unsupported = {
 /** Work units for a command that touches no key, and for delivering a message after the commit. */
 const SERVER_COMMAND_WORK = 100;
 const MESSAGE_WORK = 200;
+/** Work units for matching one argument against the patterns of a user. */
+const RIGHTS_WORK = 25;
 /** Work units for a command such as INFO, which takes about a tenth of a millisecond. */
 const ABOUT_SERVER_WORK = 25_000;
 /** Bounds the reply of such a command, which is built before the script's limits see it. */
@@ -73,44 +75,13 @@ const ABOUT_SERVER_ARGUMENTS_MAX = 1024;
  */
 const STILL_READINGS = 10_000;
 
-/** The right that a command needs. `admin` subcommands are listed by name; the other ones are open to every user. */
-type Right =
-  | 'none'
-  | 'admin'
-  | 'write-all'
-  | 'write-key'
-  | 'publish'
-  | 'subscribe'
-  | 'libraries'
-  | { readonly admin: readonly string[] };
-
-function needing(right: Right, names: string): readonly (readonly [string, Right])[] {
-  return names.split(/\s+/).map((name) => [name, right]);
-}
-
 /** Commands of Redis that are not in the table of data commands. A script may call only those that `call` names. */
-const SERVER_COMMANDS: ReadonlyMap<string, Right> = new Map([
-  ...needing(
-    'none',
-    `asking auth cluster command discard echo eval_ro evalsha_ro exec fcall_ro hello info lastsave lolwut memory multi ping pubsub
-     punsubscribe quit readonly readwrite reset role select sunsubscribe time unsubscribe unwatch wait waitaof watch`,
-  ),
-  ...needing(
-    'admin',
-    'bgrewriteaof bgsave debug failover module monitor psync replconf replicaof save shutdown slaveof sync',
-  ),
-  ...needing('write-all', 'eval evalsha fcall script'),
-  ...needing('write-key', 'move'),
-  ...needing('publish', 'publish spublish'),
-  ...needing('subscribe', 'psubscribe ssubscribe subscribe'),
-  ['function', 'libraries'],
-  ['acl', { admin: ['deluser', 'dryrun', 'getuser', 'list', 'load', 'log', 'save', 'setuser', 'users'] }],
-  ['client', { admin: ['kill', 'list', 'no-evict', 'pause', 'unblock', 'unpause'] }],
-  ['config', { admin: ['get', 'resetstat', 'rewrite', 'set'] }],
-  ['hotkeys', { admin: ['get', 'reset', 'start', 'stop'] }],
-  ['latency', { admin: ['doctor', 'graph', 'histogram', 'history', 'latest', 'reset'] }],
-  ['slowlog', { admin: ['get', 'len', 'reset'] }],
-]);
+const SERVER_COMMANDS: ReadonlySet<string> = new Set(
+  `acl asking auth bgrewriteaof bgsave client cluster command config debug discard echo eval eval_ro evalsha evalsha_ro exec failover
+   fcall fcall_ro function hello hotkeys info lastsave latency lolwut memory module monitor move multi ping psubscribe psync publish
+   pubsub punsubscribe quit readonly readwrite replconf replicaof reset role save script select shutdown slaveof slowlog spublish
+   ssubscribe subscribe sunsubscribe sync time unsubscribe unwatch wait waitaof watch`.split(/\s+/),
+);
 
 /** The other commands that Redis allows in scripts, at least with the subcommand HELP. */
 const ABOUT_SERVER: ReadonlySet<string> = new Set(
@@ -158,20 +129,16 @@ export class ScriptCommands implements ScriptServer {
     this.#isReadOnly = true;
   }
 
-  /**
-   * Keys need no check of rights: a script requires the right to read all keys, and to write all unless it is
-   * read-only.
-   */
   call(name: string, args: readonly Uint8Array[]): Reply {
-    const denied = deniedName(this.#caller, name, args[0]);
-    if (denied !== null) return noCommand(denied);
     const host = this.#host;
     const spec = host.commands.get(name);
-    if (spec === undefined) return this.#callServer(name, args);
+    if (spec === undefined)
+      return (SERVER_COMMANDS.has(name) ? this.#refusal(name, args) : null) ?? this.#callServer(name, args);
     const called = calledCommand(spec, args);
     if (called === undefined) return { error: UNKNOWN_IN_SCRIPT };
     if (!hasArity(called, args, host.level)) return WRONG_ARITY;
-    if (this.#caller.rights !== null && called.flags.includes('admin')) return noCommand(called.name);
+    const refusal = this.#caller.rights === null ? null : this.#refusal(name, args);
+    if (refusal !== null) return refusal;
     if (this.#isReadOnly && spec.writes) return READ_ONLY;
     if (host.isElsewhere(spec, args)) return this.budget.decline(NOT_LOCAL);
     if (spec.coversShard === true && !host.seesAllKeys) {
@@ -287,7 +254,6 @@ export class ScriptCommands implements ScriptServer {
     const [name, payload] = args;
     if (args.length !== 2 || name === undefined || payload === undefined) return WRONG_ARITY;
     const channel = stringOf(name);
-    if (!callerMay(this.#caller, 'publish', channel)) return NO_CHANNEL;
     if (this.#isReadOnly || this.#host.publish === undefined) return READ_ONLY;
     if (imitatesSentinel({ kind, channel })) throw new CommandAborted(RESERVED_CHANNEL);
     this.budget.charge(MESSAGE_WORK);
@@ -298,43 +264,44 @@ export class ScriptCommands implements ScriptServer {
   }
 
   isPermitted(name: string, args: readonly Uint8Array[]): boolean | null {
-    const caller = this.#caller;
+    if (this.#host.commands.get(name) === undefined && !CATALOG.has(name)) return null;
+    return this.#denialOf(name, args) === null;
+  }
+
+  #denialOf(name: string, args: readonly Uint8Array[]): Denial | null {
+    if (this.#caller.rights === null) return null;
+    const { keyspace, rights } = this.#caller.rights;
+    this.budget.chargeLocal(RIGHTS_WORK * (1 + args.length));
     const spec = this.#host.commands.get(name);
-    const right = SERVER_COMMANDS.get(name);
-    if (spec === undefined && right === undefined) return null;
-    if (caller.rights === null) return true;
-    if (deniedName(caller, name, args[0]) !== null) return false;
-    this.budget.charge(SERVER_COMMAND_WORK * (1 + args.length));
-    const mayWrite = (key: string): boolean => callerMay(caller, 'write', key);
-    if (spec !== undefined) {
-      const { flags } = calledCommand(spec, args) ?? spec;
-      if (flags.includes('admin')) return false;
-      if (!flags.includes('write') || mayWrite('')) return true;
-      const hasKeys = spec.keys[0] !== 0 || spec.movableKeys !== undefined;
-      if (!hasKeys || derivesKeys(spec, args) || caller.rights.write.length === 0) return false;
-      return keysOf(spec, args).every(mayWrite);
-    }
-    if (typeof right === 'object') return !right.admin.includes(wordOf(args[0]));
-    if (right === 'write-all') return mayWrite('');
-    if (right === 'libraries') {
-      // The right to all channels stands in: like the right to libraries, it takes a grant without keyspace and prefix.
-      const role = LIBRARY_ROLES.get(`${name}|${wordOf(args[0])}`);
-      return role === undefined || callerMay(caller, role === 'write' ? 'publish' : 'subscribe', '');
-    }
-    if (right === 'write-key') return mayWrite(stringOf(args[0]));
-    if (right === 'publish') return callerMay(caller, 'publish', stringOf(args[0]));
-    if (right !== 'subscribe') return right === 'none';
-    // A pattern counts as the literal text before its first wildcard.
-    const channels = args.map((each) =>
-      name === 'psubscribe' ? stringOf(each).replace(/[*?[\\][^]*$/, '') : stringOf(each),
+    return rights.denialOf(
+      keyspace,
+      spec === undefined ? serverAccess(name, args) : new CallAccess(calledCommand(spec, args) ?? spec, wordsOf(args)),
     );
-    return channels.every((channel) => callerMay(caller, 'subscribe', channel));
+  }
+
+  /** Checks a command against the rights of the script's caller, and records a denial. */
+  #refusal(name: string, args: readonly Uint8Array[]): ErrorReply | null {
+    const denial = this.#denialOf(name, args);
+    if (denial === null) return null;
+    this.#host.replica?.onDenied?.(denial, this.#caller);
+    return { error: `ERR ACL failure in script: ${denialText(this.#caller.rights?.user ?? '', denial)}` };
   }
 }
 
-/** The error of Redis without the user's name, which does not travel with a script. */
-export function noCommand(name: string): ErrorReply {
-  return { error: `ERR ACL failure in script: User has no permissions to run the '${name}' command` };
+/** A call of a command that has no definition at this layer, as ACL rules see it. */
+function serverAccess(command: string, args: readonly Uint8Array[]): AccessRequest {
+  const name = fullName(command, args);
+  const keysAt = (start: number, end: number, needs: number): AccessRequest => ({
+    name,
+    keys: args.slice(start, end).map(stringOf),
+    needs: [needs],
+  });
+  if (name === 'move') return keysAt(0, 1, READ_WRITE);
+  if (name === 'watch') return keysAt(0, args.length, 0);
+  if (name === 'memory|usage') return keysAt(1, 2, 0);
+  if (/^(eval|fcall)/.test(name))
+    return keysAt(2, 2 + Math.max(0, Number(integerOf(args[1]))), name.endsWith('_ro') ? READ : READ_WRITE);
+  return new CallAccess({ name, flags: [] }, wordsOf(args));
 }
 
 /** WAIT and WAITAOF count no copy in Lua, because a script's writes are logged only after it has ended. */

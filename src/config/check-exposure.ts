@@ -1,3 +1,4 @@
+import type { Topology } from './topology.js';
 import { formatAddress, isLoopback } from './address.js';
 import { listeners, report, type CheckContext } from './check-context.js';
 import { isEncrypted, isProtected } from './tls.js';
@@ -27,6 +28,14 @@ export function checkExposure(context: CheckContext): void {
     ? 'and it lets in clients without a certificate: set tls.clients: required, or auth.passwordFile for a first user'
     : 'and it has no encryption or authentication: use 127.0.0.1, set up tls (`kvorum init --hosts …` writes a topology with certificates)';
   report(context, 'error', first.given, `${reach}, ${remedy}, or accept it with insecureAllowRemote: true`);
+}
+
+/** True if other machines can reach a client port that only logins protect, and the topology does not accept that. */
+export function reliesOnLogins({ insecureAllowRemote, replicas, tls }: Topology): boolean {
+  const isOpen = (kind: 'http' | 'redis'): boolean =>
+    replicas.some((replica) => replica[kind] !== null && !isLoopback(replica[kind].listen.host)) &&
+    !(tls?.[kind]?.accept === 'tls' && tls[kind].clients === 'required');
+  return !insecureAllowRemote && (isOpen('http') || isOpen('redis'));
 }
 
 /** Whether clients must authenticate from the first start on. */

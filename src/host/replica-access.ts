@@ -1,9 +1,9 @@
 import { AccessControl, type AccessControlOptions } from '../access/access-control.js';
 import type { User } from '../access/users.js';
-import { COMMANDS } from '../api/resp/commands/registry.js';
 import { systemClock } from '../base/clock.js';
 import { systemScheduler } from '../base/scheduler.js';
 import { KvorumError } from '../base/errors/error.js';
+import { reliesOnLogins } from '../config/check-exposure.js';
 import type { Topology } from '../config/topology.js';
 import type { Replica } from '../replica/loop/replica.js';
 import type { Keyspace } from '../replica/router.js';
@@ -42,7 +42,7 @@ export class ReplicaAccess {
     const { anonymous, openMetrics, openSentinel } = topology.auth;
     this.control = new AccessControl({
       anonymous: anonymous === 'none' ? null : anonymous,
-      commands: COMMANDS.acl.catalog,
+      isExposed: reliesOnLogins(topology),
       openMetrics,
       openSentinel,
       first,

@@ -18,7 +18,7 @@
  * - 7: a cluster without a system group gets a history id, each epoch of `semisync` gets an id, and leases are renewed silently.
  * - 8: TIME and PUBLISH are calls of their transaction, users can be denied commands, and the cluster can be archived.
  * - 9: large strings are stored in pages, batches name their authors, users have ACL rules, and writes can be undone or rewound.
- * - 10: an undo changes single elements and counters, a key's name makes no lock, and ZADD NX merges.
+ * - 10: an undo changes single elements and counters, a key's name makes no lock, ZADD NX merges, and users have selectors and several passwords.
  */
 import { LIMITS } from '../base/limits.js';
 import type { Command } from './types.js';
@@ -91,6 +91,9 @@ export const FIRST_WRITER_LEVEL = 10;
 
 /** The feature level from which a script without keys runs in one partition, and a script there cannot ask about all keys. */
 export const RUNS_ONCE_LEVEL = 10;
+
+/** The feature level from which users have selectors, several passwords and `nopass`, and scripts carry selectors. */
+export const ACL_LEVEL = 10;
 
 /** The highest feature level that changed a format. Commands may add levels (state-machine/supported-level.ts). */
 export const FORMAT_LEVEL = 10;

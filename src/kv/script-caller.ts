@@ -1,14 +1,4 @@
-/** The rights of a script's user, as byte-string prefixes. The empty prefix matches everything. */
-export interface ScriptRights {
-  /** Prefixes of the keys that the user may write. A user who may run a script may read all keys. */
-  readonly write: readonly string[];
-  /** Prefixes of the channels that the user may publish to. */
-  readonly publish: readonly string[];
-  /** Prefixes of the channels that the user may subscribe to. */
-  readonly subscribe: readonly string[];
-  /** The commands that the user is denied; absent if there are none, as always below DENIALS_LEVEL. */
-  readonly denied?: readonly string[];
-}
+import { decodeScriptRights, type ScriptRights } from '../access/script-rights.js';
 
 /** The facts about a client that travel with its script, which may run on another replica. */
 export interface ScriptCaller {
@@ -32,8 +22,7 @@ const UNTOLD_CALLER: ScriptCaller = { database: 0, rights: null, toldUs: 0 };
 /** The caller's database and rights as a field of a forwarded request; empty for DEFAULT_CALLER. */
 export function encodeScriptCaller({ database, rights }: ScriptCaller): string {
   if (rights === null) return database === 0 ? '' : JSON.stringify([database]);
-  const { denied, publish, subscribe, write } = rights;
-  return JSON.stringify([database, write, publish, subscribe, ...(denied === undefined ? [] : [denied])]);
+  return `[${database},${rights.encoded}]`;
 }
 
 /** Decodes the output of `encodeScriptCaller`; null if the text is malformed. */
@@ -46,8 +35,13 @@ export function decodeScriptCaller(text: string, uses17Digits = false, toldUs?: 
   return uses17Digits ? { ...caller, uses17Digits } : caller;
 }
 
+/** The callers that were decoded last. A user sends many scripts, and its rights take far longer to compile than to look up. */
+const decoded = new Map<string, ScriptCaller>();
+const DECODED_MAX = 128;
+
 function parseCaller(text: string): ScriptCaller | null {
-  if (text === '') return DEFAULT_CALLER;
+  const known = text === '' ? DEFAULT_CALLER : decoded.get(text);
+  if (known !== undefined) return known;
   let fields: unknown;
   try {
     fields = JSON.parse(text);
@@ -55,15 +49,12 @@ function parseCaller(text: string): ScriptCaller | null {
     return null;
   }
   if (!Array.isArray(fields)) return null;
-  const [database, write, publish, subscribe, denied] = fields as readonly unknown[];
+  const [database, ...elements] = fields as readonly unknown[];
   if (typeof database !== 'number') return null;
-  if (fields.length === 1) return { database, rights: null };
-  const isValid = isPrefixList(write) && isPrefixList(publish) && isPrefixList(subscribe);
-  if (!isValid) return null;
-  if (denied === undefined) return { database, rights: { write, publish, subscribe } };
-  return isPrefixList(denied) ? { database, rights: { write, publish, subscribe, denied } } : null;
-}
-
-function isPrefixList(value: unknown): value is readonly string[] {
-  return Array.isArray(value) && value.every((each) => typeof each === 'string');
+  const rights = elements.length === 0 ? null : decodeScriptRights(elements);
+  if (rights === null && elements.length > 0) return null;
+  if (decoded.size >= DECODED_MAX) decoded.clear();
+  const caller = { database, rights };
+  decoded.set(text, caller);
+  return caller;
 }

@@ -1,3 +1,4 @@
+import type { Account } from '../access/acl-rules.js';
 import type { Grant } from '../access/grants.js';
 import type { KnownUsers, Token, User } from '../access/users.js';
 import type { ReplicaId, Revision } from '../base/brand.js';
@@ -192,7 +193,7 @@ export interface UserControl {
   guardedBy(checkRights: () => void): UserControl;
   /** Creates a user; with a null `password` it can use only tokens. Rejects with user_exists or bad_request. */
   create(name: string, password: string | null, grants: readonly Grant[]): Promise<void>;
-  /** Sets a user's password. Like the other changes of an existing user, it rejects with unknown_user. */
+  /** Replaces all passwords of a user by one. Like the other changes of an existing user, it rejects with unknown_user. */
   setPassword(name: string, password: string): Promise<void>;
   grant(name: string, grant: Grant): Promise<void>;
   revoke(name: string, grant: Grant): Promise<void>;
@@ -214,6 +215,31 @@ export interface UserControl {
    * Replaces a user by the result of `next`, which gets null for an unknown user and is called again after a conflict.
    */
   replace(name: string, next: (user: User | null) => User): Promise<void>;
+  /**
+   * Applies ACL rules to users, all or nothing. `check` may refuse each result by throwing. A dry run makes every check, and
+   * stores nothing.
+   */
+  applyRules(
+    edits: readonly RuleEdit[],
+    check: (account: Account) => void,
+    isDryRun?: boolean,
+  ): Promise<readonly EditedAccount[]>;
+}
+
+/** The ACL rules for one user. */
+export interface RuleEdit {
+  readonly name: string;
+  readonly rules: readonly string[];
+  /** The account to which the rules apply if the user is not stored. */
+  readonly unstored: Account;
+  /** The line of a file, for errors. */
+  readonly number?: number;
+}
+
+export interface EditedAccount {
+  /** Null for a new user. */
+  readonly before: Account | null;
+  readonly after: Account;
 }
 
 export interface NewToken {

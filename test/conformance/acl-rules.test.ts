@@ -1,182 +1,237 @@
-/**
- * Seeded sequences of ACL SETUSER, compared with ACL DRYRUN of redis-server 7.4. Kvorum never allows more than Redis does
- * after the same rules, and exactly what Redis allows to the user that Kvorum's ACL LIST describes.
- */
-import t from 'tap';
-import type { Grant } from '../../src/access/grants.js';
-import type { User } from '../../src/access/users.js';
-import { applyRules } from '../../src/api/resp/acl-rules.js';
+/** Seeded sequences of ACL SETUSER, on Kvorum and on Valkey. The replies, the listed lines and every verdict must be equal. */
+import { createHash } from 'node:crypto';
+import t, { type Test } from 'tap';
+import { CATALOG, isKnownName, OFFERED_COMMANDS } from '../../src/access/command-catalog.js';
 import { COMMANDS } from '../../src/api/resp/commands/registry.js';
 import { createPrng, type Prng } from '../../src/base/prng.js';
-import { CATEGORIES } from '../../src/commands/facts.js';
+import { CATEGORIES, categoriesOf } from '../../src/commands/facts.js';
 import { CALLS } from '../../src/commands/table.js';
+import { Redis } from 'ioredis';
+import { pick, type Words } from '../fixtures/call-commands.js';
 import { effort, FIRST_SEED } from '../fixtures/effort.js';
-import { startReferenceRedis } from '../fixtures/redis-server.js';
-import { openRespSession } from '../fixtures/resp-session.js';
+import { Nodes } from '../fixtures/nodes.js';
+import { startRedis8, startValkeyServer } from '../fixtures/redis-server.js';
 import { encodeRequest, RawClient } from '../fixtures/resp-wire.js';
-import { accessWith, tokenOf, userWith } from '../fixtures/users.js';
+import { PASSWORD } from '../fixtures/users.js';
+import { CommandDraw, TAGS } from './shapes/commands.js';
 
-type Call = readonly string[];
+t.setTimeout(effort(600_000, 3_600_000));
 
-const wordsOf = (text: string): readonly string[] => text.trim().split(/\s+/);
-const callsOf = (text: string): readonly Call[] => text.split(';').map(wordsOf);
+const wordsOf = (text: string): Words => text.trim().split(/\s+/);
+const callsOf = (text: string): readonly Words[] => text.split(';').map(wordsOf);
 
-const NAMES =
-  wordsOf(`flushall flushdb keys info sort get set del scan eval eval_ro publish subscribe ping select client client|id
-  client|kill acl acl|setuser acl|deluser config config|set config|get function|load xgroup|create command command|docs nope`);
-/** Each group is drawn equally often. */
-const RULES: readonly (readonly string[])[] = [
-  wordsOf('+@all +@all allcommands +@read +@write -@admin -@admin -@dangerous -@dangerous -@all nocommands'),
-  CATEGORIES.flatMap((name) => [`+@${name}`, `-@${name}`]),
-  NAMES.flatMap((name) => [`+${name}`, `-${name}`]),
-  wordsOf('-flushall +flushall -FLUSHDB +flushdb -keys +keys -sort_ro +sort_ro +info'),
-  wordsOf('~* ~* allkeys resetkeys ~a* ~b* ~a\\** %RW~b* %R~a* %W~b* ~a ~?*'),
-  wordsOf('&* allchannels resetchannels &a* &b* &a'),
-  [...wordsOf('reset on off resetpass >password nopass clearselectors clearselectors'), '(~b* +@read)'],
-];
-const OPENINGS = callsOf('on; ~* &* +@all; ~* +@all -@dangerous; ~a* &a* +@all -@admin; ~a* +@read +@write');
-
-const [READ, WRITE, ADMIN] = [{ role: 'read' }, { role: 'write' }, { role: 'admin' }] as const;
-/** The users of `kvorum user`, and those that were stored before there were rules about commands and channels. */
-const STORED: readonly (readonly [readonly Grant[], denied?: readonly string[]])[] = [
-  [[]],
-  [[READ]],
-  [[WRITE]],
-  [[ADMIN]],
-  [[ADMIN, READ], ['flushall']],
-  [[WRITE], ['channels', 'flushdb']],
-  [[{ ...READ, prefix: 'a' }]],
-  [[{ ...WRITE, prefix: 'a*' }]],
-  [[{ ...WRITE, keyspace: 'default' }]],
-  [[{ ...WRITE, keyspace: 'other' }]],
-  [
-    [{ ...WRITE, prefix: 'a' }, READ],
-    ['keys', 'sort_ro'],
-  ],
-  [
-    [
-      { ...WRITE, prefix: 'a' },
-      { ...READ, prefix: 'b' },
-    ],
-  ],
-];
-
-/** Calls whose keys and channels differ. */
-const MIXED =
-  callsOf(`get a; get a*; get b; get c; set a v; set b v; set a* v; mget a b; mset a v b v; rename a c; watch b;
-  sort a store b; eval x 0; eval_ro x 0; eval x 1 c; xread streams b 0; publish b x; subscribe a b; ssubscribe b; psubscribe a*;
-  psubscribe b*; psubscribe *`);
-/** A user without rules about channels may narrow its prefix, which Redis' rules cannot express. */
-const NARROWER_PATTERN = wordsOf('psubscribe ab*');
-
-/** One call of every command. `1` is a valid number of keys, and a key outside of all prefixes. */
-function callOf(name: string, arity: number, filler: string): Call {
-  const words = name.split('|');
-  return [...words, ...Array.from({ length: Math.abs(arity) - words.length }, () => filler)];
-}
-
-const ALL = COMMANDS.all.flatMap((command) =>
-  [command, ...(command.subcommands ?? command.shown?.subcommands ?? [])]
-    .filter(({ name }) => COMMANDS.acl.catalog.has(name))
-    .map(({ arity, movableKeys, name }): Call => {
-      if (name === 'pfmerge') return [name, 'a', 'a']; // Without a source, Redis 7.4 checks no key.
-      if (name.startsWith('xread')) return wordsOf(`${name} ${name === 'xread' ? '' : 'group g c'} streams a 0`);
-      return callOf(name, arity, movableKeys === undefined ? (name === 'psubscribe' ? '*' : 'a') : '1');
-    }),
+const DESCRIBED = COMMANDS.all.flatMap((command) =>
+  [command, ...(command.subcommands ?? command.shown?.subcommands ?? [])].map((each) => ({
+    ...each,
+    group: command.group,
+  })),
 );
+/** Commands and options that only one of the two servers has. */
+const NOT_SHARED = /\b(delex|xdelex|xackdel|hotkeys|IFNE|KEEPREF|DELREF|ACKED)\b/;
+const NAMES = [
+  ...OFFERED_COMMANDS.filter((name) => !NOT_SHARED.test(name)),
+  ...wordsOf('shutdown module module|list migrate swapdb client|capa'),
+];
+const COMMON =
+  wordsOf(`get set del scan keys flushall eval eval_ro fcall multi exec publish subscribe psubscribe ping select client client|id acl
+  config config|get function xgroup xgroup|create object command command|docs auth GET nope config|nope config|get|x get| select|0 select|1
+  get|{a}string1 publish|NEWS ping|x`);
+const PATTERNS = wordsOf(
+  String.raw`* {a}* {a}* {b}* {a}s* *1 *2 {?}l* {[^a]}* {a}string1 \{a}* *s*t* {[a-b]}h?sh[12] other é*`,
+);
+const CHANNELS = wordsOf('* news n* no?th other* {a}* *shard');
+const DIGEST = createHash('sha256').update('two').digest('hex');
 
-function pick<Item>(prng: Prng, items: readonly Item[]): Item {
-  return items[prng.between(0, items.length - 1)] as Item;
+/** Each kind is drawn equally often. */
+const SELECTOR_RULES: readonly ((prng: Prng) => string)[] = [
+  (prng) =>
+    pick(
+      prng,
+      wordsOf('+@all +@all allcommands +@read +@write -@admin -@dangerous -@all nocommands +@scripting +@transaction'),
+    ),
+  (prng) => `${pick(prng, ['+', '+', '-'])}@${pick(prng, [...CATEGORIES, 'nope'])}`,
+  (prng) => pick(prng, ['+', '-']) + pick(prng, pick(prng, [NAMES, COMMON])),
+  (prng) => pick(prng, wordsOf('~ ~ ~ %R~ %W~ %rw~')) + pick(prng, PATTERNS),
+  (prng) => `&${pick(prng, CHANNELS)}`,
+  (prng) =>
+    pick(prng, [
+      ...wordsOf('allkeys resetkeys RESETKEYS allchannels resetchannels alldbs nope %~a %RR~a %X~a'),
+      '~a b',
+      '&a b',
+    ]),
+];
+const USER_RULES = [...wordsOf(`reset on on off nopass nopass resetpass clearselectors sanitize-payload ) (`), ''];
+/** Each of these takes a run of scrypt, so only some sessions have them. */
+const SECRET_RULES = wordsOf(`>one >two <one <two #${DIGEST} !${DIGEST} #abc #${DIGEST.toUpperCase()} resetpass >`);
+const OPENINGS =
+  callsOf(`on nopass; on nopass +@all; on nopass +@all ~{a}* &n*; on nopass +@all -@dangerous %R~{a}* %W~{b}*;
+  on nopass +@scripting +@transaction +@read +@write ~{a}* ~*1`);
+
+function drawRules(prng: Prng, hasSecrets: boolean): Words {
+  const some = (): Words => Array.from({ length: prng.between(1, 3) }, () => pick(prng, SELECTOR_RULES)(prng));
+  const kind = prng.between(1, 8);
+  if (hasSecrets) return [pick(prng, SECRET_RULES), pick(prng, SECRET_RULES)];
+  if (kind === 1) return [pick(prng, USER_RULES), ...some()];
+  const selector = `(${[pick(prng, ['+@all', '+@read', '+@write']), ...some().filter((rule) => !rule.includes(' '))].join(' ')})`;
+  return kind === 2 ? [selector] : kind === 3 ? selector.split(' ') : some();
 }
 
-async function dryRun(server: RawClient, user: string, calls: readonly Call[]): Promise<readonly string[]> {
-  server.send(Buffer.concat(calls.map((call) => encodeRequest('ACL', 'DRYRUN', user, ...call))));
-  return await server.replies(calls.length);
+const SERVER_CALLS =
+  callsOf(`publish news x; publish north x; spublish {a}shard x; subscribe news north; ssubscribe {a}shard; psubscribe n*;
+  psubscribe ne*; psubscribe *; unsubscribe other; select 0; select 1; ping x; ping; watch {a}set1 {b}set1; memory usage {a}hash1; move {a}set1 1;
+  eval x 0; eval x 1 {a}set1; eval_ro x 2 {a}set1 {b}set2; fcall x 1 {b}list1; fcall_ro x 1 {a}set1; module list; shutdown`);
+/** One call of each other server command. */
+const BARE_CALLS = DESCRIBED.filter(
+  ({ keys, movableKeys, name }) => !keys?.[0] && !movableKeys && OFFERED_COMMANDS.includes(name),
+)
+  .filter(({ name }) => !CALLS.has(name.split('|')[0] ?? '') && !NOT_SHARED.test(name))
+  .map(({ arity, name }): Words => [
+    ...name.split('|'),
+    ...Array.from({ length: Math.abs(arity) - name.split('|').length }, () => '1'),
+  ]);
+
+function drawDataCalls(prng: Prng): readonly Words[] {
+  const draw = new CommandDraw(prng);
+  return [...CALLS.keys()]
+    .map((name) => {
+      draw.tag = pick(prng, TAGS);
+      return draw.command(name);
+    })
+    .filter((call) => !NOT_SHARED.test(call.join(' ')));
 }
 
-async function allowed(server: RawClient, user: string, calls: readonly Call[]): Promise<readonly string[]> {
-  const replies = await dryRun(server, user, calls);
-  return calls.filter((_call, at) => replies[at] === '+OK\r\n').map((call) => call.join(' '));
+/** Valkey checks the patterns of SORT only when it runs the command, and no key at all of a PFMERGE without a source. */
+const isUnchecked = ([name = '', ...args]: Words): boolean =>
+  (name.startsWith('sort') && args.some((word) => word === 'BY' || word === 'GET')) ||
+  (name === 'pfmerge' && args.length === 1);
+
+const CALL = 'local reply = redis.pcall(unpack(ARGV)) return type(reply) == "table" and reply.err or "allowed"';
+const LIBRARY = `#!lua name=lib\nredis.register_function('call', function(_, ARGV) ${CALL} end)`;
+
+/** The requests that run a call plainly, in a transaction, in a script and in a function. */
+function waysOf(call: Words): readonly Words[] {
+  const check = ['eval', 'return redis.acl_check_cmd(unpack(ARGV)) and "allowed" or "ACL"', '0', ...call];
+  return [call, ['multi'], call, ['discard'], ['eval', CALL, '0', ...call], ['fcall', 'call', '0', ...call], check];
 }
 
-const redis = await startReferenceRedis();
-if (redis === null) t.test('ACL rules', async (t) => t.plan(0, 'there is no redis-server 7.4 on this machine'));
-else {
-  t.teardown(() => redis.stop());
-  t.test('ACL rules', async (t) => {
-    const reference = await RawClient.open(redis.port);
-    t.teardown(() => reference.close());
-    const root = tokenOf('root');
-    const access = accessWith({});
-    const store = (...users: readonly User[]): void =>
-      access.follow({
-        users: [userWith('root', ADMIN), ...users.map((user) => ({ ...user, created: 1 }))],
-        tokens: [root.token],
-        secret: null,
-      });
-    store();
-    const { client } = await openRespSession(t, { access });
-    await client.ask('AUTH', root.text);
-    // Redis 7.4 lacks the commands of later versions.
-    const known = await dryRun(reference, 'default', ALL);
-    const shared = ALL.filter((_call, at) => known[at] === '+OK\r\n');
-    t.ok(shared.length > 300);
+/** The denial in a reply, which is all that the two servers must share: their data differs. */
+const verdictOf = (reply: string): string => /^(?:-|\$\d+\r\n)(NOPERM.*|(ERR )?ACL\b.*)/.exec(reply)?.[1] ?? 'allowed';
 
-    const setUser = async (name: string, rules: Call): Promise<void> => {
-      const reply = await reference.ask('ACL', 'SETUSER', name, ...rules);
-      if (reply !== '+OK\r\n') throw new Error(`Redis refuses ${rules.join(' ')}: ${reply}`);
-    };
-    const listed = async (user: User): Promise<Call> => {
-      store(user);
-      const rules = wordsOf(/^user app (.*)\r$/m.exec(await client.ask('ACL', 'LIST'))?.[1] ?? '');
-      // Redis 7.4 refuses a rule for HOTKEYS, which came with 8.6.
-      return rules.filter((rule) => !/^[+-]hotkeys\b/.test(rule));
-    };
-    const faults: string[] = [];
-    const compare = async (user: User, history: string, prng: Prng): Promise<void> => {
-      // Most data commands differ only in their categories, so a sample of them is enough.
+async function askAll(client: RawClient, requests: readonly Words[]): Promise<readonly string[]> {
+  client.send(Buffer.concat(requests.map((words) => encodeRequest(...words))));
+  return await client.replies(requests.length);
+}
+
+/** A line of ACL LIST without the forms that differ: the hashes, Valkey's databases, and a pattern that it could not read again. */
+const lineOf = (list: string): string =>
+  (/^user app .*/m.exec(list)?.[0] ?? '')
+    .replaceAll(/#[0-9a-f]{64}/g, '#')
+    .replaceAll(' alldbs', '')
+    .replaceAll('%RW~', '~');
+
+const [valkey, redis] = [await startValkeyServer(), await startRedis8()];
+for (const server of [valkey, redis]) t.teardown(() => server?.stop());
+
+t.test('the catalog has the commands and categories of Kvorum, Valkey and Redis', async (t) => {
+  if (valkey === null || redis === null) return t.plan(0, 'this machine lacks Valkey 9 or Redis 8');
+  const sorted = (categories: readonly string[] = []): string => categories.toSorted().join();
+  const own = DESCRIBED.filter((each) => sorted(CATALOG.get(each.name)) !== sorted(categoriesOf(each, each.group)));
+  t.strictSame(
+    own.map(({ name }) => name),
+    [],
+  );
+  t.strictSame(
+    OFFERED_COMMANDS.filter((name) => !DESCRIBED.some((each) => each.name === name)),
+    [],
+  );
+  for (const { port } of [valkey, redis]) {
+    const client = new Redis(port, '127.0.0.1');
+    t.teardown(() => client.disconnect());
+    const categories = ((await client.call('ACL', 'CAT')) as string[]).map((name) => `@${name}`);
+    const names = (await client.call('COMMAND', 'LIST')) as string[];
+    t.strictSame(
+      [...categories, ...names].filter((name) => !isKnownName(name.toLowerCase())),
+      [],
+    );
+  }
+});
+
+async function compare(t: Test, valkeyPort: number): Promise<void> {
+  const nodes = await Nodes.create(t, { auth: { password: PASSWORD } });
+  await nodes.start('n1', 'n2', 'n3');
+  const roots = [nodes.client('n1'), await RawClient.open(valkeyPort)] as const;
+  t.teardown(() => roots[1].close());
+  await roots[0].ask('AUTH', 'admin', PASSWORD);
+  const faults: string[] = [];
+  const counts = { accepted: 0, denied: 0, allowed: 0 };
+  let history = '';
+  const both = async (
+    clients: readonly RawClient[],
+    requests: readonly Words[],
+    view = (reply: string): string => reply,
+  ): Promise<readonly string[]> => {
+    const [ours = [], theirs = []] = await Promise.all(
+      clients.map(async (client) => (await askAll(client, requests)).map(view)),
+    );
+    for (const [at, reply] of ours.entries())
+      if (reply !== theirs[at])
+        faults.push(`${history} => ${requests[at]?.join(' ').slice(-150)}: ${JSON.stringify([reply, theirs[at]])}`);
+    return ours;
+  };
+  await both(roots, [['function', 'load', LIBRARY]]);
+
+  const run = async (prng: Prng, calls: readonly Words[], secrets: Words): Promise<void> => {
+    const port = Number(nodes.node(pick(prng, ['n1', 'n2', 'n3'])).endpoints.redis?.split(':')[1]);
+    const apps = await Promise.all([port, valkeyPort].map((each) => RawClient.open(each)));
+    const logins = await both(
+      apps,
+      secrets.map((secret) => ['auth', 'app', secret]),
+    );
+    const verdicts = logins.includes('+OK\r\n') ? await both(apps, calls.flatMap(waysOf), verdictOf) : [];
+    for (const verdict of verdicts) counts[verdict === 'allowed' ? 'allowed' : 'denied']++;
+    for (const app of apps) app.close();
+  };
+
+  const sessions = effort(24, 600);
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + sessions; seed++) {
+    const prng = createPrng(seed);
+    const hasSecrets = seed % 24 === 0;
+    history = `seed ${seed}`;
+    await both(roots, [['acl', 'deluser', 'app']]);
+    for (let step = 0; step < 6; step++) {
+      const rules = step === 0 ? pick(prng, OPENINGS) : drawRules(prng, hasSecrets);
+      history += `; ${rules.join(' ')}`;
+      // Kvorum's errors hide passwords and hashes.
+      const [reply] = await both(roots, [['acl', 'setuser', 'app', ...rules]], (text) =>
+        text.replace(/'[><#!].*?':/, ''),
+      );
+      if (reply !== '+OK\r\n') continue;
+      counts.accepted++;
+      await both(roots, [['acl', 'list']], lineOf);
+      const data = drawDataCalls(prng).filter((call) => !isUnchecked(call));
+      await both(
+        roots,
+        [...data, ...SERVER_CALLS, ...BARE_CALLS].map((call) => ['acl', 'dryrun', 'app', ...call]),
+      );
+      const runnable = data.filter(
+        ([name = '', ...args]) => CALLS.get(name)?.blocks === undefined && !args.includes('DB'),
+      );
       const calls = [
-        ...shared.filter(([name = '']) => !CALLS.has(name) || NAMES.includes(name) || prng.float() < 0.1),
-        ...MIXED,
+        ...runnable.filter(() => prng.float() < 0.04),
+        pick(prng, callsOf('publish news x; publish north x; ping x; time; select 0; info; slowlog len')),
       ];
-      const line = await listed(user);
-      await setUser('listed', ['reset', ...line]);
-      const asked = user.channels === undefined ? calls : [...calls, NARROWER_PATTERN];
-      const ours = new Set(await allowed(client, 'app', asked));
-      const byRules = new Set(await allowed(reference, 'app', asked));
-      const byLine = new Set(await allowed(reference, 'listed', asked));
-      const note = (what: string, one: ReadonlySet<string>, other: ReadonlySet<string>): void => {
-        const extra = [...one].filter((call) => !other.has(call));
-        if (extra.length > 0) faults.push(`${history} => ${line.join(' ')}: ${what}: ${extra.slice(0, 5).join(', ')}`);
-      };
-      note('more than Redis', ours, byRules);
-      note('more than listed', ours, byLine);
-      note('less than listed', byLine, ours);
-    };
-
-    let accepted = 0;
-    const sequences = effort(36, 1000);
-    for (let at = 0; at < sequences; at++) {
-      const prng = createPrng(FIRST_SEED + at);
-      const [grants, denied] = STORED[at % (2 * STORED.length)] ?? [];
-      let user: User | null =
-        grants === undefined ? null : { ...userWith('app', ...grants), ...(denied && { denied }) };
-      let history = `seed ${FIRST_SEED + at}`;
-      await setUser('app', ['reset', ...(user === null ? [] : await listed(user))]);
-      if (user !== null && at < STORED.length) await compare(user, history, prng.fork('stored'));
-      for (let step = 0; step < 5; step++) {
-        const drawn = Array.from({ length: prng.between(1, 3) }, () => pick(prng, pick(prng, RULES)));
-        const rules = [...(user === null ? pick(prng, OPENINGS) : []), ...drawn];
-        const change = applyRules(COMMANDS.acl, 'app', user, rules);
-        if (typeof change === 'string') continue;
-        accepted++;
-        user = { ...change.user, password: null };
-        history += `; ${rules.join(' ')}`;
-        await setUser('app', rules);
-        await compare(user, history, prng.fork(`calls ${step}`));
-      }
+      await run(
+        prng,
+        calls,
+        hasSecrets ? ['one', 'two', ''] : lineOf(await roots[0].ask('acl', 'list')).includes(' nopass') ? ['x'] : [],
+      );
     }
-    t.strictSame(faults.slice(0, 10), []);
-    t.ok(accepted > 2 * sequences, `${accepted} changes were accepted`);
-  });
+  }
+  t.strictSame(faults.slice(0, 10), []);
+  t.ok(counts.accepted > 3 * sessions && counts.denied > 100 && counts.allowed > 100, JSON.stringify(counts));
 }
+
+t.test('rules mean what they mean in Valkey', async (t) => {
+  if (valkey === null) t.plan(0, 'this machine lacks Valkey 9');
+  else await compare(t, valkey.port);
+});

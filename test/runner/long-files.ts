@@ -120,6 +120,7 @@ export const LONG_FILES: readonly string[] = [
   'compat/pinned/level-0',
   'compat/pinned/unfinished-import',
   'compat/recovered',
+  'compat/rights',
   'compat/script-order',
   'compat/sorted-sets',
   'conformance/concurrent/installed',

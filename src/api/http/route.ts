@@ -8,6 +8,7 @@ import { useHashOf } from '../../kv/eviction/use-sketch.js';
 import type { Keyspace, Unwritten } from '../../replica/router.js';
 import { prepareUnwritten } from '../databases.js';
 import { checkEngine, needsCalls, needsOrder, type EngineNeed } from '../leaderless.js';
+import { assertDefined } from '../../base/assert.js';
 import { checkNeed, checkUse, type Need, type Used } from './middleware/authorize.js';
 import { detailsOf } from './middleware/audit.js';
 import type { Exchange } from './exchange.js';
@@ -80,7 +81,7 @@ interface Declaration<F> extends Shared {
   readonly needs: Need;
   /** Whether each request gets an audit line. Defaults to true for admin routes other than GET. */
   readonly isAudited?: boolean;
-  /** Returns the keys whose rights are checked. Absent: the client needs rights on the whole keyspace. */
+  /** Returns the commands and keys that a request stands for. Every route that needs `read` or `write` has it. */
   readonly uses?: (values: ValuesOf<F>) => Used | readonly Used[];
   readonly summary: string;
   readonly description?: string;
@@ -123,6 +124,8 @@ export function route<const F extends Fields = Fields>(
 ): RouteSpec {
   const { bodyIs, conditional, description, handle, id, needs, open, response, summary, tag } = declared;
   const engineNeed = engineNeedOf(declared);
+  const uses =
+    needs === 'read' || needs === 'write' ? assertDefined(declared.uses, `${id} states what it stands for`) : null;
   const { isAudited = (needs === 'admin' || needs === 'backup') && method !== 'GET' } = declared;
   const fields: readonly (readonly [string, Described | Field<unknown>])[] = Object.entries(declared.fields ?? {});
   const isFirst = (field: Described): boolean => field.path !== undefined && open === undefined;
@@ -174,14 +177,14 @@ export function route<const F extends Fields = Fields>(
       if (exchange.audited !== null) exchange.audited.details = detailsOf(exchange.query, body, described);
       if (engineNeed !== undefined) refuseItemFields(exchange, body, keyspace, expires);
       for (const [name, read] of others) values[name] = read(exchange, body, keyspace);
-      if (needs === 'read' || needs === 'write') {
-        const used = (): readonly Used[] => [declared.uses?.(values as ValuesOf<F>) ?? {}].flat();
+      if (uses !== null) {
+        const used = (): readonly Used[] => [uses(values as ValuesOf<F>)].flat();
         exchange.checkRights = () => {
           if (exchange.principal.unlimited) return;
-          for (const each of used()) checkUse(exchange, needs, keyspace, each);
+          for (const each of used()) checkUse(exchange, keyspace, each);
         };
         exchange.checkRights();
-        exchange.checkPause(needs, () => used().some(({ kind }) => kind !== 'read'));
+        exchange.checkPause(needs === 'read' ? needs : 'write', () => used().some(({ access }) => access !== 'read'));
         noteUses(exchange, keyspace, used(), changes);
       }
       const run = (): void => handle(exchange, values as ValuesOf<F>, keyspace);

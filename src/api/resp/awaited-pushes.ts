@@ -54,9 +54,9 @@ export class AwaitedPushes {
   /** True if the command has to wait until those clients are served. One without keys, such as EXEC, may use any key. */
   hold(keyspace: string, command: RespCommand, request: Request): boolean {
     if (isPush(command)) return this.#bytes > BYTES_MAX;
-    const { keys, mayUseAnyKey } = accessRequestOf(command, request);
-    if (mayUseAnyKey) return true;
+    const { keys, range, takesKeys } = accessRequestOf(command, request);
+    if (!takesKeys || range !== undefined || command.group === 'scripting') return true;
     const pushed = new Set(this.#pushes.flatMap((push) => (push.keyspace === keyspace ? push.key : [])));
-    return keys?.some((key) => pushed.has(key)) ?? true;
+    return keys.some((key) => pushed.has(key));
   }
 }

@@ -1,7 +1,6 @@
 import type { Buffer } from 'node:buffer';
-import { isDeepStrictEqual } from 'node:util';
 import { protocolErrorText, RespStatus, type RespLimits as ScanLimits } from '../../../native-like/resp-scan/index.js';
-import type { Grant } from '../../access/grants.js';
+import type { Rights } from '../../access/rights.js';
 import type { Principal } from '../../access/principal.js';
 import { quotaName } from '../../access/quota.js';
 import { requestHold } from '../../base/accept-drain.js';
@@ -131,9 +130,8 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   #name = '';
   /** The cached author, which follows the principal and the name. */
   #author: Author | null = null;
-  /** The principal's grants at the last check, for detecting a revocation. */
-  #grants: readonly Grant[];
-  #denied: readonly string[] = [];
+  /** The principal's rights at the last check, for detecting a revocation. */
+  #rights: Rights;
   /** Commands in slots before this one were checked against rights that the user has lost since. */
   #revokedBefore = 0;
   /** The pool to which the connection's buffers are charged, or null if it holds none. */
@@ -175,7 +173,7 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
     this.address = addressText(socket.remoteAddress, socket.remotePort);
     this.localAddress = addressText(socket.localAddress, socket.localPort);
     this.#principal = server.access.anonymous;
-    this.#grants = this.#principal.grants;
+    this.#rights = this.#principal.rights;
     this.keyspace = server.router.defaultKeyspace;
     this.account = server.router.accounts.of(this.keyspace.name);
     this.request = new Request(server.keepAlive);
@@ -218,25 +216,21 @@ export class Connection implements Client, WriteWaiter, ReadWaiter, BufferHolder
   set principal(principal: Principal) {
     this.#principal = principal;
     this.#author = null;
-    this.#grants = principal.grants;
-    this.#denied = principal.denied;
+    this.#rights = principal.rights;
     trackerOf(this)?.onRightsChanged();
   }
 
   /** Closes the connection if its credential has ended. Unanswered commands must not use a right that is gone now. */
   onRightsChanged(): void {
-    const { denied, grants, isKnown, unlimited } = this.#principal;
+    const { isKnown, rights, unlimited } = this.#principal;
     // A client that changes its own user, or has a write in flight, still gets those replies.
     if (!isKnown && (this.blocked || this.replies.pending === 0)) this.kill();
     else if (!isKnown) this.dismiss();
-    const isKept = (grant: Grant): boolean => grants.some((other) => isDeepStrictEqual(grant, other));
-    const isDeniedMore = denied.some((command) => !this.#denied.includes(command));
-    if (this.replies.pending > 0 && !unlimited && (isDeniedMore || !this.#grants.every(isKept))) {
+    if (this.replies.pending > 0 && !unlimited && !rights.includes(this.#rights)) {
       this.#revokedBefore = this.replies.slots.tail;
       this.#data.blocking?.fail(lostRights());
     }
-    this.#grants = grants;
-    this.#denied = denied;
+    this.#rights = rights;
     trackerOf(this)?.onRightsChanged();
   }
 

@@ -10,6 +10,7 @@ const OBJECT_LENGTH_MAX = 128;
 
 export interface DenialEntry {
   readonly reason: 'auth' | 'command' | 'key' | 'channel';
+  readonly context: 'toplevel' | 'multi' | 'lua';
   readonly object: string;
   readonly user: string;
   readonly id: number;
@@ -37,19 +38,29 @@ export class Denials<Client extends { readonly principal: Principal }> {
   }
 
   /** Records a denial. For a failed login, `user` is an existing user's name and never text from the client. */
-  add(client: Client, reason: DenialEntry['reason'], object: string, user = client.principal.user ?? 'default'): void {
+  add(
+    client: Client,
+    reason: DenialEntry['reason'],
+    object: string,
+    { context = 'toplevel', user = client.principal.user ?? 'default' }: Partial<Pick<DenialEntry, 'context' | 'user'>>,
+  ): void {
     const nowMs = Math.floor(systemClock.wallMs());
     this.counts[reason]++;
     // The name is copied, because a slice would keep the whole string alive.
     const name = Buffer.from(object.slice(0, OBJECT_LENGTH_MAX), 'latin1').toString('latin1');
     const same = this.#entries.find(
       (entry) =>
-        entry.reason === reason && entry.object === name && entry.user === user && nowMs - entry.firstMs < SAME_MS,
+        entry.reason === reason &&
+        entry.context === context &&
+        entry.object === name &&
+        entry.user === user &&
+        nowMs - entry.firstMs < SAME_MS,
     );
     if (same === undefined) {
       const entry = {
         id: this.#nextId++,
         reason,
+        context,
         object: name,
         user,
         firstMs: nowMs,
@@ -62,6 +73,7 @@ export class Denials<Client extends { readonly principal: Principal }> {
       same.count++;
       same.lastMs = nowMs;
       same.client = this.#describe(client);
+      this.#entries = [same, ...this.#entries.filter((entry) => entry !== same)];
     }
   }
 

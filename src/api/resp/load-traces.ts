@@ -98,7 +98,7 @@ function keysOf(command: RespCommand | undefined, request: Request): Keys {
   if (command === undefined || !arityMatches(command.arity, request.count)) return NO_KEYS;
   if (isPlain(command)) return { keys: [keyAt(request, 1)], keyCount: 1 };
   if (request.count <= ARGUMENTS_MAX) {
-    const all = accessRequestOf(command, request).keys ?? [];
+    const all = accessRequestOf(command, request).keys;
     return { keys: all.slice(0, KEYS_MAX).map(keptName), keyCount: all.length };
   }
   const [first, last, step] = command.keys;

@@ -1,10 +1,11 @@
 /** The commands about the server that a script may call, such as INFO and COMMAND. The replica that runs the script answers. */
 import { Buffer } from 'node:buffer';
-import { Principal } from '../../access/principal.js';
+import { entitlementOf, NO_ENTITLEMENT, Principal } from '../../access/principal.js';
+import type { Denial } from '../../access/rights.js';
 import { KvorumError } from '../../base/errors/error.js';
 import { arityMatches } from '../../commands/facts.js';
 import { NOT_IN_SCRIPTS } from '../../commands/replies.js';
-import { noCommand, UNKNOWN_IN_SCRIPT, WRONG_ARITY } from '../../commands/script-server.js';
+import { UNKNOWN_IN_SCRIPT, WRONG_ARITY } from '../../commands/script-server.js';
 import type { Reply } from '../../commands/types.js';
 import type { ScriptCaller } from '../../kv/script-caller.js';
 import { findCommand } from './command-lookup.js';
@@ -15,6 +16,7 @@ import { ReplyWriter } from './reply-writer.js';
 import { Request } from './request.js';
 import type { ClientSocket } from './types.js';
 
+const ADMINISTRATOR = new Principal(null, null, entitlementOf({ grants: [{ role: 'admin' }] }));
 const ignore = (): undefined => undefined;
 const NO_SOCKET: ClientSocket = {
   bytesRead: 0,
@@ -50,22 +52,24 @@ export class ScriptConnection {
     if (called === undefined) return { error: UNKNOWN_IN_SCRIPT };
     if (!arityMatches(called.arity, request.count)) return WRONG_ARITY;
     if (called.flags.includes('noscript') || !runsAtOnce(called)) return NOT_IN_SCRIPTS;
-    if (caller.rights !== null && called.flags.includes('admin')) return noCommand(called.name);
     const out = new ReplyWriter(this.#server.keepAlive);
     out.version = 3;
     called.run(this.#connectionOf(caller), request, out);
     return new Resp3Reader(out.takeCopy()).next();
   };
 
-  /** The user's grants do not travel with a script. Every user who may run one may read its keyspace. */
+  /** See ScriptReplica.onDenied. */
+  readonly onDenied = ({ object, reason }: Denial, caller: ScriptCaller): void =>
+    this.#server.denials.add(this.#connectionOf(caller), reason, object, { context: 'lua' });
+
   #connectionOf({ database, rights }: ScriptCaller): Connection {
     const connection = (this.#connection ??= new Connection(this.#server, NO_SOCKET, 0));
     const keyspace = this.#server.database(database);
     const isKnown = keyspace !== undefined && !(keyspace instanceof KvorumError);
     connection.database = isKnown ? database : 0;
     connection.matchSteps = 0;
-    const reads = isKnown ? [{ role: 'read', keyspace: keyspace.name } as const] : [];
-    connection.principal = new Principal(null, null, rights === null ? [{ role: 'admin' }] : reads);
+    connection.principal =
+      rights === null ? ADMINISTRATOR : new Principal(rights.user, null, { ...NO_ENTITLEMENT, rights: rights.rights });
     return connection;
   }
 }

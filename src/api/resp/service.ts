@@ -216,7 +216,9 @@ export class RespService implements ConnectionHost, ClientPort {
     this.host = options.host;
     this.port = options.port;
     this.lastingSettings = new LastingSettings(this, options.settings ?? new Map());
-    router.scriptReplica.serverCommand = new ScriptConnection(this).run;
+    const scripts = new ScriptConnection(this);
+    router.scriptReplica.serverCommand = scripts.run;
+    router.scriptReplica.onDenied = scripts.onDenied;
     this.#stopListening = router.defaultKeyspace.lineage?.listen(() => this.#onMetadataChanged());
     this.#stopDismissing = router.departure.onDismissal(
       () => this.#dismissClients(),
@@ -394,7 +396,7 @@ export class RespService implements ConnectionHost, ClientPort {
     for (const connection of this.#connections) {
       connection.onRightsChanged();
       const { principal } = connection;
-      const monitors = this.monitors.has(connection) && (!principal.isAdmin || principal.isDenied('monitor'));
+      const monitors = this.monitors.has(connection) && !principal.rights.mayRun('monitor');
       if (monitors || (connection.subscriber.active && !maySubscribe(connection))) connection.destroy();
     }
   }

@@ -32,6 +32,7 @@ const HELP = `
 From Redis or Valkey, it reads a running server, all masters of a Redis Cluster, an RDB file, or an append-only file or
 directory. Each database goes to the database of its number, with expiries and function libraries. An address that ends
 with a database, or --keyspace, takes one database into one keyspace. Whatever is left out is listed, and the exit code is 2.
+Users are no part of an import: \`kvorum user load\` brings them along.
 
 --follow connects as a replica, loads the snapshot, and applies every later write exactly once. Stop the writers and press
 Ctrl-C: it catches up and exits with 0. Its databases must be empty at first; --overwrite empties those that have keys in Redis.

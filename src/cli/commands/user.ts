@@ -1,13 +1,18 @@
 import { existsSync } from 'node:fs';
+import { readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Argument, Command, Option } from 'commander';
 import { DENIABLE_NAMES } from '../../access/denied-commands.js';
 import { USER_ROLES } from '../../access/grants.js';
-import { KvorumError } from '../../base/errors/error.js';
+import { KvorumError, toKvorumError } from '../../base/errors/error.js';
 import type { UserGrant, UserView } from '../../client/users.js';
+import { decodeText } from '../../base/text-encoding.js';
+import type { RedisLoginFiles } from '../../transfer/shared/redis.js';
+import { withLogin, withRedisLoginOptions } from '../redis-login.js';
 import { askPassword, passwordIn } from '../credentials.js';
 import { printJson } from '../output/json.js';
 import { printTable } from '../output/table.js';
+import { visible } from '../output/visible.js';
 import { clientCommand, clientOf, wantsJson } from './client-command.js';
 import { confirm, yesOption } from './confirm.js';
 import { shellWord } from '../../base/shell.js';
@@ -18,6 +23,7 @@ Examples:
   $ kvorum user create shop --role write --keyspace carts --user ann
   $ kvorum user grant shop read --user ann
   $ kvorum user deny shop flush --user ann
+  $ kvorum user load users.acl --user ann                   # the users of a Redis
   $ kvorum user reset-admin data/n1                         # all administrators have lost their passwords
 
 KVORUM_USER and KVORUM_PASSWORD, or KVORUM_TOKEN, replace --user. docs/security.md describes the roles.`;
@@ -36,6 +42,7 @@ export function userCommand(): Command {
     .description('Create, change and delete users')
     .addCommand(listCommand())
     .addCommand(createCommand())
+    .addCommand(loadCommand())
     .addCommand(passwdCommand())
     .addCommand(grantCommand())
     .addCommand(revokeCommand())
@@ -93,9 +100,9 @@ function listCommand(): Command {
     });
 }
 
-function rightsText({ channels, commands, denied, grants }: UserView): string {
+function rightsText({ channels, commands, denied, grants, rules }: UserView): string {
   return [
-    grants.map(describe).join('; ') || 'nothing',
+    [...(rules === undefined ? [] : [rules]), ...grants.map(describe)].join('; ') || 'nothing',
     ...(commands === undefined ? [] : [`within ${commands.join(' ')}`]),
     ...(denied === undefined ? [] : [`but not ${denied.join(', ')}`]),
     ...(channels === undefined ? [] : [`channels: ${channels.map((prefix) => `${prefix}*`).join(' ') || 'none'}`]),
@@ -103,9 +110,14 @@ function rightsText({ channels, commands, denied, grants }: UserView): string {
 }
 
 function rowOf(view: UserView): string[] {
-  const { disabled, password, tokens, user } = view;
+  const { disabled, nopass, password, tokens, user } = view;
   const may = rightsText(view);
-  return [user, disabled ? `nothing: disabled (${may})` : may, password ? 'yes' : 'no', String(tokens)];
+  return [
+    user,
+    disabled ? `nothing: disabled (${may})` : may,
+    nopass ? 'any' : password ? 'yes' : 'no',
+    String(tokens),
+  ];
 }
 
 function createCommand(): Command {
@@ -146,8 +158,56 @@ interface CreateFlags extends GrantFlags, PasswordFlags {
   readonly password?: boolean;
 }
 
+const LOAD_HELP = `
+All users are loaded, or none. A user that exists is replaced, and loses its former rights, passwords and tokens. Other users stay.
+
+Examples:
+  $ kvorum user load users.acl --dry-run
+  $ kvorum user load redis://127.0.0.1:6379`;
+/** Each password takes a tenth of a second or more to hash. */
+const LOAD_MS = 30 * 60_000;
+const REDIS_SILENCE_MS = 10_000;
+
+async function linesOf(source: string, login: RedisLoginFiles): Promise<readonly string[]> {
+  if (!/^rediss?:\/\//i.test(source)) {
+    const bytes = await readFile(source).catch((error: unknown) => {
+      throw new KvorumError('usage', `${source} cannot be read: ${toKvorumError(error).message}`);
+    });
+    return decodeText(bytes).split(/\r\n?|\n/);
+  }
+  const { redisAddress, RedisConnection } = await import('../../transfer/shared/redis.js');
+  const connection = await RedisConnection.open(withLogin(redisAddress(source), login), REDIS_SILENCE_MS);
+  return await connection.ask((redis) => redis.acl('LIST'), 'ACL LIST').finally(() => connection.close());
+}
+
+function loadCommand(): Command {
+  return withRedisLoginOptions(
+    clientCommand('load', 'Create or replace the users of an ACL file, or of a running Redis'),
+  )
+    .argument('<source>', 'an ACL file, or redis://user@host:port')
+    .option('--dry-run', 'show the users as they would be, and change nothing')
+    .addHelpText('after', LOAD_HELP)
+    .action(async (source: string, flags: RedisLoginFiles & { readonly dryRun?: boolean }, command: Command) => {
+      const { dryRun = false } = flags;
+      const loaded = await clientOf(command).loadUsers(await linesOf(source, flags), { dryRun, timeoutMs: LOAD_MS });
+      if (wantsJson(command)) return printJson(loaded);
+      const rows = loaded.users.map((view) => {
+        const revoked = view.revoked_tokens > 0 ? `, ${view.revoked_tokens} of its tokens revoked` : '';
+        return [...rowOf(view).slice(0, 3), view.replaces ? `replaced${revoked}` : 'created'];
+      });
+      if (rows.length > 0) printTable(['user', 'may', 'password', 'is'], rows);
+      for (const name of loaded.skipped)
+        process.stderr.write(
+          `${name} is skipped: with nopass it would let in every client. If that is meant, send its line as ACL SETUSER\n`,
+        );
+      process.stdout.write(
+        `${dryRun ? 'dry run, nothing was changed: ' : ''}${rows.length} ${rows.length === 1 ? 'user' : 'users'} ${dryRun ? 'would be ' : ''}loaded\n`,
+      );
+    });
+}
+
 function passwdCommand(): Command {
-  return clientCommand('passwd', 'Set the password of a user')
+  return clientCommand('passwd', 'Replace the passwords of a user by one')
     .argument('<name>')
     .addOption(newPasswordOption())
     .addHelpText('after', '\nExamples:\n  $ kvorum user passwd ann --user ann')
@@ -191,7 +251,7 @@ function denialCommand(verb: 'allow' | 'deny', description: string): Command {
 
 function printGrants(command: Command, view: UserView): void {
   if (wantsJson(command)) printJson(view);
-  else process.stdout.write(`${view.user} may: ${rightsText(view)}\n`);
+  else process.stdout.write(`${visible(`${view.user} may: ${rightsText(view)}`)}\n`);
 }
 
 function deleteCommand(): Command {

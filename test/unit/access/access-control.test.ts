@@ -1,9 +1,11 @@
 import t from 'tap';
 import { AccessControl } from '../../../src/access/access-control.js';
-import { coversRange, rightsIn } from '../../../src/access/grants.js';
-import { checkedPassword, hashPassword, isPassword } from '../../../src/access/secrets.js';
+import { coversRange } from '../../../src/access/grants.js';
+import { entitlementOf } from '../../../src/access/principal.js';
+import { checkedPassword, hashPassword, passwordAmong } from '../../../src/access/secrets.js';
+import { READ, WRITE } from '../../../src/access/selectors.js';
 import { checkedUserName } from '../../../src/access/users.js';
-import { EMPTY, exactly } from '../../fixtures/patterns.js';
+import { exactly } from '../../fixtures/patterns.js';
 import { accessWith, PASSWORD, tokenOf, USERS, userWith } from '../../fixtures/users.js';
 
 t.test('grants add up, by keyspace and prefix', async (t) => {
@@ -12,9 +14,15 @@ t.test('grants add up, by keyspace and prefix', async (t) => {
     { role: 'write', keyspace: 'carts' },
     { role: 'write', keyspace: 'users', prefix: 'é' },
   ] as const;
-  t.strictSame(rightsIn(grants, 'carts'), { reads: true, writes: true, readPrefixes: [], writePrefixes: [] });
-  t.hasStrict(rightsIn(grants, 'users'), { reads: true, writes: false, writePrefixes: ['\xc3\xa9'] });
-  t.matchStrict(rightsIn(grants, 'default'), { reads: true, writes: false, writePrefixes: EMPTY });
+  const { rights } = entitlementOf({ grants });
+  const verdicts = (keyspace: string): boolean[] =>
+    ['get k', 'set k', 'set \xc3\xa9a', 'flushdb', 'scan'].map((call) => {
+      const [name = '', ...keys] = call.split(' ');
+      return rights.denialOf(keyspace, { name, keys, needs: [name === 'get' ? READ : WRITE] }) === null;
+    });
+  t.strictSame(verdicts('carts'), [true, true, true, true, true]);
+  t.strictSame(verdicts('users'), [true, false, true, false, true]);
+  t.strictSame(verdicts('default'), [true, false, false, false, true]);
 });
 
 t.test('a range is covered when all its keys begin with the prefix', async (t) => {
@@ -38,8 +46,8 @@ t.test('without users everybody may do everything, with one nobody without a use
   t.notOk(access.anonymous.unlimited);
   t.ok(access.anonymous.isNobody);
   const reading = accessWith({ users: USERS }, { anonymous: 'read' });
-  t.ok(reading.anonymous.mayUse('read', 'default', 'k'));
-  t.notOk(reading.anonymous.mayUse('write', 'default', 'k'));
+  t.ok(reading.anonymous.rights.mayRun('get'));
+  t.notOk(reading.anonymous.rights.mayRun('set'));
 });
 
 t.test('passwords', async (t) => {
@@ -62,7 +70,7 @@ t.test('passwords', async (t) => {
   t.ok(reader?.isNobody, 'another user with this name is somebody else');
   t.throws(() => checkedPassword('short'), { code: exactly('bad_request') });
   t.throws(() => checkedUserName('a:b'), { code: exactly('bad_request') });
-  t.notOk(await isPassword('x', null));
+  t.equal(await passwordAmong('x', []), null);
 });
 
 t.test('tokens, until they expire or are revoked', async (t) => {
@@ -100,7 +108,7 @@ t.test('while users may have changed, those who say who they are wait', async (t
   const { text, token } = tokenOf('writer');
   const revoked = tokenOf('writer');
   const access = accessWith({ users: USERS, tokens: [revoked.token] });
-  t.equal(await access.byPassword('reader', PASSWORD), access.principalNamed('reader'));
+  t.equal((await access.byPassword('reader', PASSWORD))?.user, 'reader');
   let end = (): void => undefined;
   access.hold(new Promise((resolve) => (end = resolve)));
   const found = [access.byToken(text), access.byToken(revoked.text), access.byPassword('reader', PASSWORD)];

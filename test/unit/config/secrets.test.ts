@@ -1,7 +1,8 @@
 import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t from 'tap';
-import { isPassword } from '../../../src/access/secrets.js';
+import { passwordAmong } from '../../../src/access/secrets.js';
+import { passwordsOf } from '../../../src/access/users.js';
 import { silentLogger } from '../../../src/base/logger.js';
 import { passwordIn } from '../../../src/cli/credentials.js';
 import { isConfigError } from '../../../src/config/errors.js';
@@ -66,7 +67,8 @@ t.test('password files are decoded alike by the replica and the command line', a
     t.equal(passwordIn(path), 'sécret-123');
   }
   const { topology } = loadTopology({ text: `${HEAD}auth: { passwordFile: ${JSON.stringify(path)} }` });
-  t.ok(await isPassword('sécret-123', (await userOfTopology(topology, silentLogger))?.password ?? null));
+  const user = await userOfTopology(topology, silentLogger);
+  t.ok(user && (await passwordAmong('sécret-123', passwordsOf(user))));
   for (const [encoding, message] of [
     ['latin1', /the first line is not UTF-8/],
     ['utf16le', /the first line has zero bytes/],
@@ -85,7 +87,7 @@ t.test('white space around a password is kept, with a warning', async (t) => {
   const { topology } = loadTopology({ text: `${HEAD}auth: { passwordFile: ${JSON.stringify(path)} }` });
   const events: string[] = [];
   const user = await userOfTopology(topology, { ...silentLogger, warn: (event) => void events.push(event) });
-  t.ok(await isPassword('secret-123 ', user?.password ?? null));
+  t.ok(user && (await passwordAmong('secret-123 ', passwordsOf(user))));
   t.strictSame(events, ['password_with_space']);
 });
 

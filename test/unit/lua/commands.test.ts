@@ -1,11 +1,12 @@
 import { Buffer } from 'node:buffer';
 import t from 'tap';
 import type { Grant } from '../../../src/access/grants.js';
-import { Principal } from '../../../src/access/principal.js';
+import { entitlementOf, Principal } from '../../../src/access/principal.js';
 import { COMMANDS } from '../../../src/api/resp/commands/registry.js';
 import { Request } from '../../../src/api/resp/request.js';
-import { accessRequestOf, denialOf } from '../../../src/api/resp/rights.js';
-import { scriptCallerOf } from '../../../src/commands/script-caller.js';
+import { accessRequestOf } from '../../../src/api/resp/rights.js';
+import { assertDefined } from '../../../src/base/assert.js';
+import { rightsOfScripts } from '../../../src/commands/script-caller.js';
 import { decodeScriptCaller, encodeScriptCaller, type ScriptCaller } from '../../../src/kv/script-caller.js';
 import { evaluate, stage } from './support.js';
 
@@ -20,8 +21,9 @@ const USERS: readonly (readonly Grant[])[] = [
   ],
 ];
 
-function callerOf(grants: readonly Grant[], database = 0): ScriptCaller {
-  return scriptCallerOf(new Principal('app', null, grants), 'default', database);
+function callerOf(grants: readonly Grant[], database = 0, level = 10): ScriptCaller {
+  const principal = new Principal('app', null, entitlementOf({ grants }));
+  return { database, rights: principal.unlimited ? null : rightsOfScripts(principal, 'default', level), toldUs: 0 };
 }
 
 function requestOf(words: readonly string[]): Request {
@@ -74,13 +76,13 @@ t.test('a script estimates the memory of a key', async (t) => {
 t.test('redis.acl_check_cmd agrees with the check of plain requests', async (t) => {
   const differences: string[] = [];
   for (const grants of USERS) {
-    const principal = new Principal('app', null, grants);
+    const { rights } = entitlementOf({ grants });
     for (const command of COMMANDS.all) {
       const heads = command.subcommands?.map(({ name }) => name.split('|')) ?? [[command.name]];
       for (const words of heads.flatMap((head) =>
         ['mine:a', 'other'].map((key) => [...head, key, 'mine:b', 'mine:c']),
       )) {
-        const expected = denialOf(principal, 'default', accessRequestOf(command, requestOf(words))) === null ? 1 : null;
+        const expected = rights.denialOf('default', accessRequestOf(command, requestOf(words))) === null ? 1 : null;
         const options = { name: 'eval_ro', caller: callerOf(grants), args: ['0', ...words] } as const;
         const actual = evaluate('return redis.acl_check_cmd(unpack(ARGV))', options);
         if (actual !== expected) differences.push(`${JSON.stringify(grants)} ${words.join(' ')}`);
@@ -94,7 +96,32 @@ t.test('a caller survives forwarding', async (t) => {
   for (const caller of USERS.flatMap((grants) => [callerOf(grants), callerOf(grants, 3)])) {
     t.strictSame(decodeScriptCaller(encodeScriptCaller(caller), false, caller.toldUs), caller);
   }
-  for (const text of ['x', '{}', '["0"]', '[0,[],[]]', '[0,[1],[],[]]']) t.equal(decodeScriptCaller(text), null, text);
+  for (const text of [
+    'x',
+    '{}',
+    '["0"]',
+    '[0,[],[]]',
+    '[0,[1],[],[]]',
+    '[0,null]',
+    '[0,{"user":"a","keyspace":"b","selectors":[{}]}]',
+  ])
+    t.equal(decodeScriptCaller(text), null, text);
+});
+
+t.test('during an upgrade, a caller travels in the form of release 0.10', async (t) => {
+  const text = encodeScriptCaller(callerOf(USERS.at(-1) ?? [], 0, 9));
+  const [database, write, publish, subscribe, denied] = JSON.parse(text);
+  t.strictSame([database, write, publish, [...new Set(subscribe)]], [0, ['mine:'], ['mine:'], ['mine:']]);
+  t.strictSame(
+    ['get', 'flushdb', 'config|get'].map((name) => denied.includes(name)),
+    [false, true, true],
+  );
+  const caller = assertDefined(decodeScriptCaller('[0,[""],["mine:"],[""],["del"]]'), 'the form is known');
+  const run = (words: string): unknown =>
+    evaluate('return redis.pcall(unpack(ARGV))', { caller, args: ['0', ...words.split(' ')] });
+  t.strictSame([run('set k v'), run('publish mine:a x')], [{ status: 'OK' }, 0]);
+  for (const words of ['del k', 'publish other x', 'pfselftest'])
+    t.matchStrict(run(words), { error: /ACL failure/ }, words);
 });
 
 t.test('a script may select its own keyspace only', async (t) => {

@@ -2,6 +2,8 @@ import { Buffer } from 'node:buffer';
 import type { FastifyReply, FastifyRequest } from 'fastify';
 import type { AccessControl } from '../../../access/access-control.js';
 import { Principal } from '../../../access/principal.js';
+import { READS_ALL_KEYS, type AccessRequest, type RangeUse } from '../../../access/rights.js';
+import { OVER_HTTP, READ, READ_WRITE, WRITE } from '../../../access/selectors.js';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import { performance } from '../../../base/timers.js';
 import type { KeyString } from '../../../kv/types.js';
@@ -34,17 +36,23 @@ interface GuardedRoute {
   readonly schema: { readonly operationId: string };
 }
 
-/** The keys that a request reads or writes, for the check of its rights. */
+/** The Redis commands and the keys that a request stands for. Its user must be allowed each command with all the keys. */
 export interface Used {
-  /** The role for these keys. Defaults to that of the route. */
-  readonly kind?: 'read' | 'write';
+  readonly commands: readonly string[];
+  /** The permissions on the keys. A write that can answer with a stored value needs both. */
+  readonly access: 'read' | 'write' | 'both';
   /** Defaults to the keyspace in the path. */
   readonly keyspace?: Keyspace;
-  /** The Redis command that the request amounts to, if a user can be denied it. */
-  readonly command?: string;
   readonly keys?: readonly KeyString[];
   /** A key range with an exclusive `end`; null extends it to the last key. */
-  readonly range?: { readonly start: KeyString; readonly end: KeyString | null };
+  readonly range?: Omit<RangeUse, 'needs'>;
+  /** For a request that names a command itself: the call, which is decided in place of the fields above. */
+  readonly call?: AccessRequest;
+}
+
+/** The use of a request that lists a range of keys with their values. */
+export function listing(range: Used['range'] = READS_ALL_KEYS): Used {
+  return { commands: ['scan', 'get'], access: 'read', range };
 }
 
 /**
@@ -109,7 +117,7 @@ function exceeded(
   return waitMs === 0 ? null : tooMuch(waitMs);
 }
 
-const NOBODY = new Principal(null, null, []);
+const NOBODY = new Principal(null, null);
 
 /** Resolves the request's credentials to a principal; null if they are invalid. */
 function principalOf(access: AccessControl, request: FastifyRequest): ReturnType<AccessControl['byPassword']> {
@@ -140,23 +148,15 @@ function userIn({ headers }: FastifyRequest): string | null {
 function refusalOf(access: AccessControl, principal: Principal, needs: Need): KvorumError | null {
   if (principal.unlimited || needs === 'nothing' || (needs === 'metrics' && access.openMetrics)) return null;
   if (principal.isNobody || access.isDisabled(principal)) return new KvorumError('unauthenticated');
-  if (needs === 'metrics' && principal.isDenied('info')) return deniedCommand('info');
-  if (needs === 'backup' ? principal.backsUp : needs !== 'admin') return null;
-  if (principal.isAdmin && principal.denied.length === 0) return null;
-  // These routes could lift a denial, or drop and overwrite a keyspace.
-  const detail = principal.isAdmin
+  const { entitlement, rights } = principal;
+  if (needs === 'metrics' && !rights.mayRun('info'))
+    return new KvorumError('forbidden', 'The user is denied the command INFO, and so this request');
+  if (rights.isAdmin || (needs === 'backup' ? entitlement.backsUp : needs !== 'admin')) return null;
+  // These routes stand for all commands on all keys: they could lift a denial, or drop and overwrite a keyspace.
+  const detail = rights.administers
     ? 'This takes an administrator who is denied no command'
     : `This takes the role ${needs === 'backup' ? 'backup or admin' : 'admin'}`;
   return new KvorumError('forbidden', detail);
-}
-
-function deniedCommand(command: string): KvorumError {
-  return new KvorumError('forbidden', `The user is denied the command ${command.toUpperCase()}, and so this request`);
-}
-
-/** Throws `forbidden` if the client is denied the Redis command that its request amounts to. */
-export function checkNotDenied({ principal }: Pick<Exchange, 'principal'>, command: string): void {
-  if (principal.isDenied(command)) throw deniedCommand(command);
 }
 
 /** Throws when the client may no longer use the route at all. */
@@ -168,26 +168,36 @@ export function checkNeed({ access, principal }: Exchange, needs: Need): void {
   if (refusal !== null && !isShown) throw refusal;
 }
 
-/** Throws `forbidden` unless the client may read or write all keys of its request. */
-export function checkUse(
-  { principal }: Exchange,
-  needs: 'read' | 'write',
+const PERMISSIONS = { read: READ, write: WRITE, both: READ_WRITE } as const;
+
+/** The error if the client may not run the commands that its request stands for; otherwise null. */
+export function refusalOfUse(
+  { principal }: Pick<Exchange, 'principal'>,
   keyspace: Keyspace,
-  used: Used | null,
-): void {
-  if (principal.unlimited) return;
-  if (used?.command !== undefined) checkNotDenied({ principal }, used.command);
-  const { name } = used?.keyspace ?? keyspace;
-  const { keys, kind = needs, range = null } = used ?? {};
-  if (principal.restrictions.partial.includes(kind))
-    throw new KvorumError('forbidden', `This takes the whole role ${kind}, of which the user's ACL rules deny a part`);
-  if (keys !== undefined) {
-    if (keys.every((key) => principal.mayUse(kind, name, key))) return;
-  } else if (
-    range === null ? principal.mayUseAll(kind, name) : principal.mayUseRange(kind, name, range.start, range.end)
-  ) {
-    return;
+  used: Used,
+): KvorumError | null {
+  if (principal.unlimited) return null;
+  const { access, call, commands, keys } = used;
+  const { name } = used.keyspace ?? keyspace;
+  const role = access === 'read' ? 'read' : 'write';
+  if (principal.entitlement.partialRoles.includes(role))
+    return new KvorumError('forbidden', `This takes the whole role ${role}, of which the user's ACL rules deny a part`);
+  const needs = PERMISSIONS[access];
+  const range = used.range && { ...used.range, needs };
+  for (const request of call === undefined
+    ? commands.map((each) => ({ name: each, firstArgument: range && OVER_HTTP, keys, needs: [needs], range }))
+    : [call]) {
+    const denial = principal.rights.denialOf(name, request);
+    if (denial === null) continue;
+    const what = keys === undefined ? 'all that this asks for' : keys.length === 1 ? 'this key' : 'each of these keys';
+    const detail = `This takes the role ${role} for ${what} in keyspace ${name}, or ACL rules that allow ${request.name.toUpperCase().replace('|', ' ')} there`;
+    return new KvorumError('forbidden', detail);
   }
-  const what = keys === undefined ? 'all that this asks for' : keys.length === 1 ? 'this key' : 'each of these keys';
-  throw new KvorumError('forbidden', `This takes the role ${kind} for ${what} in keyspace ${name}`);
+  return null;
+}
+
+/** Throws `forbidden` unless the client may run the commands that its request stands for. */
+export function checkUse(exchange: Exchange, keyspace: Keyspace, used: Used): void {
+  const refusal = refusalOfUse(exchange, keyspace, used);
+  if (refusal !== null) throw refusal;
 }

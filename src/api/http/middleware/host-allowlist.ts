@@ -1,6 +1,7 @@
 import type { IncomingMessage } from 'node:http';
 import { isIP } from 'node:net';
 import { hostname } from 'node:os';
+import { DEFAULT_USER } from '../../../access/access-control.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { isLoopback } from '../../../config/address.js';
 import type { Router } from '../../../replica/router.js';
@@ -33,7 +34,8 @@ export class HostAllowlist {
    */
   refusalOf({ headers: { host = '' }, socket }: IncomingMessage): KvorumError | null {
     if (host === this.#lastAccepted || host === '') return null;
-    if (!this.#router.access.isOpen || 'encrypted' in socket) return null;
+    const { access } = this.#router;
+    if (!(access.isOpen || access.needsNoPassword(DEFAULT_USER)) || 'encrypted' in socket) return null;
     if (this.#isOwn(nameIn(host))) {
       this.#lastAccepted = host;
       return null;

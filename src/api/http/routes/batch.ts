@@ -111,7 +111,7 @@ export const BATCH_ROUTES: readonly RouteSpec[] = [
   route('POST', '/kv/mput', {
     id: 'mput',
     needs: 'write',
-    uses: ({ entries }) => ({ keys: entries.map(({ key }) => key) }),
+    uses: ({ entries }) => ({ commands: ['mset'], access: 'write', keys: entries.map(({ key }) => key) }),
     tag: 'kv',
     operation: 'mput',
     summary: 'Set many keys at once',
@@ -134,7 +134,7 @@ export const BATCH_ROUTES: readonly RouteSpec[] = [
   route('POST', '/kv/mget', {
     id: 'mget',
     needs: 'read',
-    uses: ({ keys }) => ({ keys }),
+    uses: ({ keys }) => ({ commands: ['mget'], access: 'read', keys }),
     tag: 'kv',
     operation: 'mget',
     summary: 'Read many keys at once',
@@ -157,7 +157,7 @@ export const BATCH_ROUTES: readonly RouteSpec[] = [
   route('POST', '/kv/mdelete', {
     id: 'mdelete',
     needs: 'write',
-    uses: ({ keys }) => ({ keys }),
+    uses: ({ keys }) => ({ commands: ['del'], access: 'write', keys }),
     addsKeys: () => false,
     tag: 'kv',
     operation: 'mdelete',

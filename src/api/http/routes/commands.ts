@@ -7,8 +7,10 @@ import { KvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
 import { wordOf } from '../../../commands/arguments.js';
 import { budgetRefusal } from '../../../commands/budget.js';
+import { CallAccess, wordsOf } from '../../../commands/call-access.js';
+import { calledCommand } from '../../../commands/container.js';
 import type { CallSpec } from '../../../commands/definition.js';
-import { derivesKeys, keyArguments } from '../../../commands/facts.js';
+import { keyArguments } from '../../../commands/facts.js';
 import { readCall } from '../../../commands/read.js';
 import { isError, wrongArity } from '../../../commands/replies.js';
 import { encodedSizeOf } from '../../../commands/reply-limit.js';
@@ -145,9 +147,9 @@ const FIELDS = {
   session: NO_SESSION,
 } as const;
 
-/** A call that derives keys from patterns, as SORT does, needs rights on the whole keyspace. */
 function usedBy({ args, keys, spec }: ParsedCall): Used {
-  return { kind: spec.writes ? 'write' : 'read', command: spec.name, ...(!derivesKeys(spec, args) && { keys }) };
+  const call = new CallAccess(calledCommand(spec, args) ?? spec, wordsOf(args));
+  return { commands: [call.name], access: spec.writes ? 'write' : 'read', keys, call };
 }
 
 /** Throws unless every replica can apply the calls. */
@@ -252,7 +254,7 @@ export const COMMAND_ROUTES: readonly RouteSpec[] = [
     needs: 'write',
     uses: ({ calls, guards }) => [
       ...calls.list.map(usedBy),
-      ...guards.map(({ key }): Used => ({ kind: 'read', keys: [key] })),
+      ...guards.map(({ key }): Used => ({ commands: ['get'], access: 'read', keys: [key] })),
     ],
     addsKeys: ({ calls }, unwritten) => callsAddKeys(unwritten, calls.list),
     tag: 'kv',

@@ -95,7 +95,7 @@ export const CONDITIONAL_ROUTES: readonly RouteSpec[] = [
   route('POST', '/kv/:key/cas', {
     id: 'cas',
     needs: 'write',
-    uses: ({ key }) => ({ keys: [key] }),
+    uses: ({ key }) => ({ commands: ['get', 'set'], access: 'both', keys: [key] }),
     tag: 'kv',
     operation: 'cas',
     summary: 'Set a key if it holds the expected value',
@@ -111,7 +111,7 @@ export const CONDITIONAL_ROUTES: readonly RouteSpec[] = [
     route('POST', path, {
       id: 'create',
       needs: 'write',
-      uses: ({ key }) => ({ keys: [key] }),
+      uses: ({ key }) => ({ commands: ['set'], access: 'write', keys: [key] }),
       tag: 'kv',
       operation: 'create',
       summary: 'Create a key that does not exist',

@@ -104,7 +104,7 @@ export const ELEMENT_ROUTES: readonly RouteSpec[] = [
   route('GET', '/kv/:key/elements', {
     id: 'elements',
     needs: 'read',
-    uses: ({ key }) => ({ keys: [key] }),
+    uses: ({ key }) => ({ commands: ['hscan', 'sscan', 'lrange', 'zrange', 'xrange'], access: 'read', keys: [key] }),
     tag: 'kv',
     operation: 'elements',
     summary: 'Read the elements of a hash, list, set, sorted set or stream',

@@ -1,8 +1,8 @@
 import { Buffer } from 'node:buffer';
 import { KvorumError } from '../../../base/errors/error.js';
 import { Libraries, NO_LIBRARIES } from '../../../commands/libraries.js';
-import { functionsOf, mayUseLibraries } from '../../libraries.js';
-import { checkNotDenied, checkUse } from '../middleware/authorize.js';
+import { functionsOf } from '../../libraries.js';
+import { checkUse } from '../middleware/authorize.js';
 import type { Exchange } from '../exchange.js';
 import { decodeBase64 } from '../format/bytes.js';
 import { member } from '../format/json.js';
@@ -37,18 +37,13 @@ const REMOVED: Field<readonly string[]> = {
   },
 };
 
-function checkRole({ principal }: Exchange, role: 'read' | 'write'): void {
-  for (const command of role === 'read' ? ['list'] : ['load', 'delete'])
-    checkNotDenied({ principal }, `function|${command}`);
-  if (mayUseLibraries(principal, role)) return;
-  throw new KvorumError('forbidden', `Function libraries take the role ${role}, without a keyspace or prefix`);
-}
-
 /** A backup holds the libraries, so its role reads them without a right to any key. */
 function checkListing(exchange: Exchange): void {
-  if (exchange.principal.backsUp) return;
-  checkUse(exchange, 'read', exchange.router.defaultKeyspace, null);
-  checkRole(exchange, 'read');
+  const { entitlement, rights } = exchange.principal;
+  if (entitlement.backsUp) return;
+  checkUse(exchange, exchange.router.defaultKeyspace, { commands: ['function|list'], access: 'read' });
+  if (!rights.readsLibraries)
+    throw new KvorumError('forbidden', 'Function libraries take the role read, without a keyspace or prefix');
 }
 
 function list(exchange: Exchange): void {
@@ -65,7 +60,6 @@ function list(exchange: Exchange): void {
 
 function load(exchange: Exchange, sources: readonly Uint8Array[], removed: ReadonlySet<string>): void {
   const { router } = exchange;
-  checkRole(exchange, 'write');
   const control = functionsOf(router, 'function load');
   if (control instanceof KvorumError) throw control;
   exchange.extendTimeout(TIMEOUT_MS);
@@ -75,7 +69,7 @@ function load(exchange: Exchange, sources: readonly Uint8Array[], removed: Reado
       if ('error' in added) throw refusal(added.error);
       const libraries = new Libraries(before.all.filter(({ name }) => !removed.has(name))).with(added);
       if (!(libraries instanceof Libraries)) throw refusal(libraries.error);
-      checkRole(exchange, 'write');
+      exchange.checkRights();
       return { libraries, names: added.map(({ name }) => name) };
     },
     () => router.keepAlive(),
@@ -105,6 +99,7 @@ export const FUNCTION_ROUTES: readonly RouteSpec[] = [
   route('POST', '/admin/functions', {
     id: 'loadFunctionLibraries',
     needs: 'write',
+    uses: () => ({ commands: ['function|load', 'function|delete'], access: 'write' }),
     isAudited: true,
     tag: 'admin',
     summary: 'Load function libraries, all or none',

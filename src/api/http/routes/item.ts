@@ -240,7 +240,7 @@ export const ITEM_ROUTES: readonly RouteSpec[] = [
   route('GET', '/kv/:key', {
     id: 'get',
     needs: 'read',
-    uses: ({ key }) => ({ keys: [key] }),
+    uses: ({ key }) => ({ commands: ['get'], access: 'read', keys: [key] }),
     tag: 'kv',
     operation: 'get',
     summary: 'Read a key',
@@ -259,7 +259,7 @@ export const ITEM_ROUTES: readonly RouteSpec[] = [
   route('PUT', '/kv/:key', {
     id: 'put',
     needs: 'write',
-    uses: ({ key }) => ({ keys: [key] }),
+    uses: ({ key }) => ({ commands: ['set'], access: 'write', keys: [key] }),
     tag: 'kv',
     operation: 'put',
     summary: 'Set a key',
@@ -277,7 +277,7 @@ export const ITEM_ROUTES: readonly RouteSpec[] = [
   route('DELETE', '/kv/:key', {
     id: 'delete',
     needs: 'write',
-    uses: ({ key }) => ({ keys: [key] }),
+    uses: ({ key }) => ({ commands: ['del'], access: 'write', keys: [key] }),
     tag: 'kv',
     operation: 'delete',
     summary: 'Delete a key',

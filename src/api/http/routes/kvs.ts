@@ -13,6 +13,7 @@ import { checkedKey, EXPIRY, SESSION, VALUE } from '../schema/item-fields.js';
 import { itemMembers } from '../views/item.js';
 import { isJsonObject, member, parseJsonObject, type JsonObject } from '../format/json.js';
 import { leaderlessView } from '../views/leaderless.js';
+import { listing } from '../middleware/authorize.js';
 import { route, type RouteSpec, type ValuesOf } from '../route.js';
 import * as part from '../schema/json-schema.js';
 import { observeReading } from '../operations/session.js';
@@ -287,6 +288,7 @@ export const KVS_ROUTES: readonly RouteSpec[] = [
     ...SHARED,
     id: 'kvsSync',
     needs: 'read',
+    uses: () => listing(),
     operation: 'scan',
     summary: 'The keys and the version vector of this replica, a page at a time',
     description: 'For inspection: replication uses the peer link.',
@@ -308,7 +310,7 @@ export const KVS_ROUTES: readonly RouteSpec[] = [
     ...SHARED,
     id: 'kvsGet',
     needs: 'read',
-    uses: ({ key }) => ({ keys: [key] }),
+    uses: ({ key }) => ({ commands: ['get'], access: 'read', keys: [key] }),
     operation: 'get',
     summary: 'Read a key, never older than what the client has seen',
     description:
@@ -321,7 +323,7 @@ export const KVS_ROUTES: readonly RouteSpec[] = [
     ...SHARED,
     id: 'kvsPut',
     needs: 'write',
-    uses: ({ key }) => ({ keys: [key] }),
+    uses: ({ key }) => ({ commands: ['set'], access: 'write', keys: [key] }),
     operation: 'put',
     summary: 'Set a key after everything that the client has seen',
     fields: PUT_FIELDS,
@@ -340,7 +342,7 @@ export const KVS_ROUTES: readonly RouteSpec[] = [
     ...SHARED,
     id: 'kvsDelete',
     needs: 'write',
-    uses: ({ key }) => ({ keys: [key] }),
+    uses: ({ key }) => ({ commands: ['del'], access: 'write', keys: [key] }),
     operation: 'delete',
     summary: 'Delete a key after everything that the client has seen',
     fields: DELETE_FIELDS,

@@ -141,7 +141,11 @@ export const LEASE_ROUTES: readonly RouteSpec[] = [
   route('POST', '/kv/:key/lease', {
     ...SHARED,
     id: 'lease',
-    uses: ({ isQueued, key }) => (isQueued ? { range: { start: key, end: afterPrefix(key) } } : { keys: [key] }),
+    uses: ({ isQueued, key }) => ({
+      commands: ['get', 'set'],
+      access: 'both',
+      ...(isQueued ? { range: { start: key, end: afterPrefix(key) } } : { keys: [key] }),
+    }),
     operation: 'put',
     summary: 'Set a key that lives while it is renewed',
     description:
@@ -156,7 +160,7 @@ export const LEASE_ROUTES: readonly RouteSpec[] = [
     ...SHARED,
     id: 'renew',
     addsKeys: () => false,
-    uses: ({ entries }) => ({ keys: entries.map(({ key }) => key) }),
+    uses: ({ entries }) => ({ commands: ['pexpire'], access: 'write', keys: entries.map(({ key }) => key) }),
     operation: 'renew',
     summary: 'Renew leases',
     description: 'Restarts the time to live of each lease. No key gets a new revision, and no watch sees a change.',

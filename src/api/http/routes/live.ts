@@ -1,4 +1,3 @@
-import { keyGrants } from '../../../access/grants.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { ServerContext } from '../context.js';
 import type { Exchange } from '../exchange.js';
@@ -26,7 +25,7 @@ function stream(exchange: Exchange, monitor: ClusterMonitor): void {
   const viewer = new LiveStream(response, request.id, () => ({
     replica: router.self,
     user: principal.user,
-    grants: keyGrants(principal.grants),
+    grants: principal.entitlement.shownGrants,
     has_users: !access.isOpen,
   }));
   response.once('close', monitor.add(viewer));

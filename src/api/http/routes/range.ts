@@ -241,7 +241,7 @@ function usedByDelete(values: ValuesOf<typeof DELETE_FIELDS>): Used {
   const range = rangeOf(values);
   const { end, start } = range;
   const hasPrefix = (values.prefix ?? '') !== '' || (start !== '' && coversRange([start.charAt(0)], start, end));
-  return hasPrefix ? { range } : { range, command: 'flushdb' };
+  return { commands: ['scan', 'del', ...(hasPrefix ? [] : ['flushdb'])], access: 'write', range };
 }
 
 /** Deletes keys with one command. */
@@ -275,7 +275,7 @@ export const RANGE_ROUTES: readonly RouteSpec[] = [
   route('GET', '/range/count', {
     id: 'countRange',
     needs: 'read',
-    uses: (values) => ({ range: rangeOf(values) }),
+    uses: (values) => ({ commands: ['scan'], access: 'read', range: rangeOf(values) }),
     tag: 'kv',
     operation: 'count',
     summary: 'Count the keys of a range',

@@ -10,6 +10,7 @@ import type { Exchange } from '../exchange.js';
 import { converted, KEYSPACE, queryText, text } from '../schema/fields.js';
 import { printable } from '../format/query.js';
 import { regionsDocument } from '../views/regions.js';
+import { listing } from '../middleware/authorize.js';
 import { route, type RouteSpec } from '../route.js';
 import * as part from '../schema/json-schema.js';
 import { submit } from '../operations/write.js';
@@ -128,7 +129,12 @@ export const REGION_ROUTES: readonly RouteSpec[] = [
     route('POST', path, {
       id: 'replicate',
       needs: 'write',
-      uses: ({ entries, keyspace }) => ({ keyspace, keys: entries.map(({ key }) => key) }),
+      uses: ({ entries, keyspace }) => ({
+        commands: ['mset'],
+        access: 'write',
+        keyspace,
+        keys: entries.map(({ key }) => key),
+      }),
       tag: 'admin',
       operation: 'replicate',
       summary: 'Write keys, and answer when every region has them',
@@ -151,7 +157,7 @@ export const REGION_ROUTES: readonly RouteSpec[] = [
   route('POST', '/replicate/sync', {
     id: 'replicateSync',
     needs: 'read',
-    uses: ({ keyspace }) => ({ keyspace }),
+    uses: ({ keyspace }) => ({ ...listing(), keyspace }),
     tag: 'admin',
     operation: 'replicate',
     summary: 'Answer when this replica has what the other regions have now',

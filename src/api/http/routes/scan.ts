@@ -23,6 +23,7 @@ import {
 } from '../schema/key-range.js';
 import { itemMembers, metadataMembers } from '../views/item.js';
 import { jsonList } from '../format/json.js';
+import { listing, refusalOfUse } from '../middleware/authorize.js';
 import { route, type RouteSpec, type ValuesOf } from '../route.js';
 import * as part from '../schema/json-schema.js';
 import { observeReading } from '../operations/session.js';
@@ -66,11 +67,8 @@ function scan(exchange: Exchange, values: ValuesOf<typeof FIELDS>, keyspace: Key
   const range = cursor === null ? whole : restOf(whole, cursor.next);
   const answer = (reader: KvReader): void => answerPage(exchange, keyspace, reader, { range, keysOnly, cursor });
   const list = (): void => read(exchange, keyspace, null, answer, { range, ...(keysOnly && { keysOnly }) });
-  const { principal, router } = exchange;
-  if (
-    !values.isDeleting ||
-    !(principal.unlimited || principal.mayUseRange('write', keyspace.name, range.start, range.end))
-  )
+  const { router } = exchange;
+  if (!values.isDeleting || refusalOfUse(exchange, keyspace, { commands: ['del'], access: 'write', range }) !== null)
     return list();
   void markDeletion(router, keyspace, boundsOf(values)).then(() =>
     exchange.run(() => {
@@ -141,7 +139,7 @@ export const SCAN_ROUTES: readonly RouteSpec[] = PATHS.map(({ handle, id, path }
   route('GET', path, {
     id,
     needs: 'read',
-    uses: (values) => ({ range: rangeOf(values) }),
+    uses: (values) => listing(rangeOf(values)),
     tag: 'kv',
     operation: 'scan',
     summary: 'List keys in byte order',

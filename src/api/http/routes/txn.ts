@@ -220,9 +220,11 @@ export const TXN_ROUTES: readonly RouteSpec[] = [
   route('POST', '/txn', {
     id: 'txn',
     needs: 'write',
-    uses: ({ conditions, operations, otherwise }) => ({
-      keys: [...conditions, ...operations, ...otherwise].map(({ key }) => key),
-    }),
+    uses: ({ conditions, operations, otherwise }) => {
+      const all = [...operations, ...otherwise];
+      const commands = new Set(['get', ...all.map(({ op }) => (op === 'get' ? op : op === 'delete' ? 'del' : 'set'))]);
+      return { commands: [...commands], access: 'both', keys: [...conditions, ...all].map(({ key }) => key) };
+    },
     addsKeys: ({ operations, otherwise }) =>
       [...operations, ...otherwise].some(({ op }) => op !== 'get' && op !== 'delete'),
     tag: 'kv',

@@ -122,7 +122,7 @@ export const UPDATE_ROUTES: readonly RouteSpec[] = [
   route('POST', '/kv/:key/incr', {
     ...SHARED,
     id: 'incr',
-    uses: ({ key }) => ({ keys: [key] }),
+    uses: ({ key }) => ({ commands: ['incrby'], access: 'both', keys: [key] }),
     operation: 'incr',
     summary: 'Add to a counter',
     description:
@@ -137,7 +137,7 @@ export const UPDATE_ROUTES: readonly RouteSpec[] = [
     ...SHARED,
     id: 'expire',
     addsKeys: () => false,
-    uses: ({ key }) => ({ keys: [key] }),
+    uses: ({ key }) => ({ commands: ['pexpire'], access: 'write', keys: [key] }),
     operation: 'expire',
     summary: 'Set or renew the time to live of a key',
     description: 'Atomic. The value stays; the key gets a new revision, and watches see a put.',
@@ -150,7 +150,7 @@ export const UPDATE_ROUTES: readonly RouteSpec[] = [
     ...SHARED,
     id: 'persist',
     addsKeys: () => false,
-    uses: ({ key }) => ({ keys: [key] }),
+    uses: ({ key }) => ({ commands: ['persist'], access: 'write', keys: [key] }),
     operation: 'expire',
     summary: 'Remove the time to live of a key',
     needsCalls: 'Removing a time to live keeps the value, so it reads and writes',

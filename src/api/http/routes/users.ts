@@ -1,14 +1,22 @@
+import { Buffer } from 'node:buffer';
+import { DEFAULT_USER } from '../../../access/access-control.js';
+import { parseAclLines } from '../../../access/acl-file.js';
+import { newAccount } from '../../../access/acl-rules.js';
+import { partialRoles } from '../../../access/role-selectors.js';
+import { describeSelectors } from '../../../access/selectors.js';
+import { checkAccount } from '../../accounts.js';
+import { member } from '../format/json.js';
 import { commandsNamed, DENIABLE_NAMES } from '../../../access/denied-commands.js';
 import { isClusterWide, USER_ROLES, type Grant, type UserRole } from '../../../access/grants.js';
 import { tokenId } from '../../../access/secrets.js';
-import type { Token, User } from '../../../access/users.js';
+import { passwordsOf, type Token, type User } from '../../../access/users.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import type { UserControl } from '../../../replica/system-control.js';
 import { keyspaceOrDatabase } from '../../databases.js';
 import { refuseFirstFrom } from '../../first-user.js';
 import { checkNeed } from '../middleware/authorize.js';
 import type { Exchange } from '../exchange.js';
-import { converted, inQueryToo, integer, needed, text } from '../schema/fields.js';
+import { converted, flag, inQueryToo, integer, needed, text, type Field } from '../schema/fields.js';
 import { route, type RouteSpec, type ValuesOf } from '../route.js';
 import * as part from '../schema/json-schema.js';
 
@@ -77,13 +85,13 @@ function grantOf(exchange: Exchange, { keyspace, prefix, role }: GrantValues): G
   return { role, ...(keyspace !== undefined && { keyspace }), ...(prefix !== undefined && { prefix }) };
 }
 
-/** Refuses a role that the user's rules of ACL SETUSER would cut down. */
+/** Refuses a role that the command rules which release 0.10 has stored for the user would cut down. */
 function checkGrantable(exchange: Exchange, { role }: Grant): void {
   const name = idOf(exchange);
-  const commands = exchange.access.users.find((user) => user.name === name)?.commands;
-  const partial = exchange.access.principalNamed(name)?.restrictions.partial ?? [];
-  if (commands === undefined || role === 'backup' || (role !== 'admin' && !partial.includes(role))) return;
-  const detail = `The ACL rules of ${name} (${commands.join(' ')}) deny a part of the role ${role}: change them with ACL SETUSER`;
+  const user = exchange.access.users.find((each) => each.name === name);
+  if (user?.commands === undefined || role === 'backup' || (role !== 'admin' && !partialRoles(user).includes(role)))
+    return;
+  const detail = `The ACL rules of ${name} (${user.commands.join(' ')}) deny a part of the role ${role}: change them with ACL SETUSER`;
   throw new KvorumError('bad_request', detail);
 }
 
@@ -114,17 +122,71 @@ function change(exchange: Exchange, work: (users: UserControl, name: string) => 
   exchange.jsonLater(work(users, name).then(view));
 }
 
-function userView(
-  { channels, commands, denied, disabled, grants, name, password }: User,
-  tokens: readonly Token[],
-): Record<string, unknown> {
+const LINES: Field<readonly string[]> = {
+  body: {
+    lines: {
+      ...part.list(part.TEXT),
+      writeOnly: true,
+      description: 'The lines of an ACL file, or the reply of ACL LIST',
+    },
+  },
+  isNeeded: true,
+  read(_exchange, body) {
+    const given = body === null ? undefined : member(body, 'lines');
+    if (Array.isArray(given) && given.every((line) => typeof line === 'string')) return given;
+    throw new KvorumError('bad_request', '"lines" must be a list of strings');
+  },
+};
+const LOAD_FIELDS = {
+  lines: LINES,
+  isDryRun: flag('dry_run', { description: 'Make every check, and change nothing' }),
+} as const;
+/** The socket timeout of a load, in which each password takes a tenth of a second or more. */
+const LOAD_MS = 30 * 60_000;
+
+/** Replaces the users that the lines name. Nearly every Redis lists `default` with `nopass`, and a load must not open the cluster. */
+function load(exchange: Exchange, { isDryRun, lines }: ValuesOf<typeof LOAD_FIELDS>): void {
+  const { access } = exchange;
+  const { localAddress, remoteAddress } = exchange.request.raw.socket;
+  refuseFirstFrom(remoteAddress, localAddress, access.isOpen);
+  const parsed = parseAclLines(lines);
+  const last = (rules: readonly string[], kind: RegExp): string | undefined =>
+    rules.findLast((rule) => kind.test(rule))?.toLowerCase();
+  const skipped = parsed.filter(
+    ({ name, rules }) =>
+      name === DEFAULT_USER &&
+      last(rules, /^(on|off|reset)$/i) === 'on' &&
+      last(rules, /^([>#]|(nopass|resetpass|reset)$)/i) === 'nopass',
+  );
+  const edits = parsed
+    .filter((line) => !skipped.includes(line))
+    .map(({ name, number, rules }) => ({ name, number, rules: ['reset', ...rules], unstored: newAccount(name) }));
+  exchange.extendTimeout(LOAD_MS);
+  const loaded = usersFor(exchange).applyRules(edits, (account) => checkAccount(access, account), isDryRun);
+  exchange.jsonLater(
+    loaded.then((accounts) => ({
+      users: accounts.map(({ after, before }) => ({
+        ...userView(after.user, after.tokens),
+        replaces: before !== null,
+        revoked_tokens: (before?.tokens.length ?? 0) - after.tokens.length,
+      })),
+      skipped: skipped.map(({ name }) => name),
+    })),
+  );
+}
+
+function userView(stored: User, tokens: readonly Token[]): Record<string, unknown> {
+  const { channels, commands, denied, disabled, grants, name, nopass, selectors } = stored;
+  const rules = selectors && Buffer.from(describeSelectors(selectors), 'latin1').toString();
   const own = tokens.filter(({ user }) => user === name).length;
   return {
     user: name,
     grants,
-    password: password !== null,
+    password: passwordsOf(stored).length > 0,
     disabled: disabled === true,
     tokens: own,
+    ...(nopass && { nopass }),
+    ...(rules !== undefined && { rules }),
     ...(denied && { denied }),
     ...(commands && { commands }),
     ...(channels && { channels }),
@@ -150,18 +212,26 @@ const TOKEN = {
   created_ms: part.COUNT,
   expires_at_ms: part.MAYBE_COUNT,
 } as const;
-const USER_SCHEMA = part.object(
-  {
-    ...USER,
-    denied: { ...part.list(part.TEXT), description: 'The commands that the user is denied; absent: none' },
-    commands: {
-      ...part.list(part.TEXT),
-      description: 'The rules of ACL SETUSER that limit its commands; absent: none',
-    },
-    channels: { ...part.list(part.TEXT), description: 'The prefixes of its channels; absent: as its grants' },
+const USER_MEMBERS = {
+  ...USER,
+  nopass: { ...part.FLAG, description: 'Any password logs in; absent: false' },
+  rules: { ...part.TEXT, description: 'The selectors of ACL SETUSER, which hold beside the grants; absent: none' },
+  denied: { ...part.list(part.TEXT), description: 'The commands that the user is denied; absent: none' },
+  commands: {
+    ...part.list(part.TEXT),
+    description: 'The command rules that release 0.10 has stored, which limit the grants; absent: none',
   },
-  Object.keys(USER),
-);
+  channels: {
+    ...part.list(part.TEXT),
+    description: 'The prefixes of its channels that release 0.10 has stored; absent: as its grants',
+  },
+} as const;
+const USER_SCHEMA = part.object(USER_MEMBERS, Object.keys(USER));
+const LOADED_USER = part.object({ ...USER_MEMBERS, replaces: part.FLAG, revoked_tokens: part.COUNT }, [
+  ...Object.keys(USER),
+  'replaces',
+  'revoked_tokens',
+]);
 const DENIAL_FIELDS = { id: ID, command: { path: { command: { ...part.TEXT, enum: DENIABLE_NAMES } } } } as const;
 const CHANGED = part.responses([400, 404, 409, 415, 503, 504], { 200: part.document('The user now', USER_SCHEMA) });
 
@@ -192,6 +262,23 @@ export const USER_ROUTES: readonly RouteSpec[] = [
     }),
     handle: create,
   }),
+  route('POST', '/admin/acl', {
+    id: 'loadUsers',
+    needs: 'admin',
+    tag: 'admin',
+    summary: 'Create or replace the users of an ACL file, all or none',
+    description:
+      'A replaced user loses its former rights, passwords and tokens. Other users stay. A line that gives default nopass is skipped.',
+    fields: LOAD_FIELDS,
+    bodyBytes: 'batch',
+    response: part.responses([400, 403, 404, 409, 413, 415, 503, 504], {
+      200: part.json('The users as the lines make them', {
+        users: part.list(LOADED_USER),
+        skipped: part.list(part.TEXT),
+      }),
+    }),
+    handle: load,
+  }),
   route('DELETE', '/admin/users/:id', {
     id: 'deleteUser',
     needs: 'admin',
@@ -206,13 +293,16 @@ export const USER_ROUTES: readonly RouteSpec[] = [
     needs: 'user',
     isAudited: true,
     tag: 'admin',
-    summary: 'Set the password of a user',
-    description: 'Users may set their own. The connections of the old password are closed; tokens stay.',
+    summary: 'Replace the passwords of a user by one',
+    description: 'Users may set their own. The connections of the old passwords are closed; tokens stay.',
     fields: { id: ID, password: needed(PASSWORD, '"password" is missing') },
     response: CHANGED,
     handle: (exchange, { password }) => {
       const { principal } = exchange;
-      const isOwn = principal.user === idOf(exchange) && principal.token === null;
+      const isOwn =
+        principal.user === idOf(exchange) &&
+        principal.token === null &&
+        !exchange.access.needsNoPassword(idOf(exchange));
       if (!isOwn) exchange.checkRights = () => checkNeed(exchange, 'admin');
       exchange.checkRights();
       change(exchange, (users, name) => users.setPassword(name, password));

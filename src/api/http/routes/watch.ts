@@ -13,6 +13,7 @@ import { openAnyWatch } from '../../../replica/streams/watch/unwritten-watch.js'
 import type { Exchange } from '../exchange.js';
 import { flag, inQuery, integer, queryText } from '../schema/fields.js';
 import { baseUrl } from '../peers/peer-requests.js';
+import { listing } from '../middleware/authorize.js';
 import { route, type RouteSpec, type ValuesOf } from '../route.js';
 import * as part from '../schema/json-schema.js';
 import { WatchStream } from '../operations/watch-stream.js';
@@ -152,7 +153,9 @@ export const WATCH_ROUTES: readonly RouteSpec[] = [
     id: 'watch',
     needs: 'read',
     uses: ({ key, prefix = '' }) =>
-      key === undefined ? { range: { start: prefix, end: afterPrefix(prefix) } } : { keys: [key] },
+      key === undefined
+        ? listing({ start: prefix, end: afterPrefix(prefix) })
+        : { commands: ['get'], access: 'read', keys: [key] },
     tag: 'kv',
     operation: 'watch',
     summary: 'Changes of a key or a prefix as server-sent events',

@@ -1,23 +1,24 @@
+import { Buffer } from 'node:buffer';
 import { randomBytes } from 'node:crypto';
-import { Principal } from '../../../access/principal.js';
-import { restrictionsOf } from '../../../access/restrictions.js';
-import { checkedPassword, rehashPassword } from '../../../access/secrets.js';
-import type { User } from '../../../access/users.js';
+import { DEFAULT_USER } from '../../../access/access-control.js';
+import { describeAccount, flagsOf, isSecretRule, listedSecrets, type Account } from '../../../access/acl-rules.js';
+import { denialText, Rights } from '../../../access/rights.js';
+import { selectorsOf } from '../../../access/role-selectors.js';
+import { fieldsOf, NOTHING, type Selector } from '../../../access/selectors.js';
+import { CallAccess, wordsOf } from '../../../commands/call-access.js';
+import { accountsOf, checkAccount, unstoredAccount } from '../../accounts.js';
 import { systemClock } from '../../../base/clock.js';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import { arityMatches, admitsLastWord, CATEGORIES, categoriesOf } from '../../../commands/facts.js';
 import { anyNumber, integer, multiple, oneOf, optional, string, word } from '../../../commands/syntax.js';
 import { refuseFirstFrom } from '../../first-user.js';
-import type { AclCommands } from '../acl-commands.js';
-import { applyRules } from '../acl-rules.js';
-import { describeSelectors, selectorsOf, textsOf, type Selector } from '../acl-selectors.js';
 import { hostIn } from '../client-host.js';
 import { keyspaceOf, type Client } from '../client.js';
 import { subcommandNamed } from '../metadata.js';
 import { errorLine, wrongArity } from '../replies.js';
 import type { ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
-import { accessRequestOf, checkRightsKept, foreseenDenialOf } from '../rights.js';
+import { calledBy, checkRightsKept } from '../rights.js';
 import type { Answer, LaterCommand } from './command.js';
 import type { CommandTable } from './introspection.js';
 import { container, cString, type Subcommand } from './subcommands.js';
@@ -26,66 +27,49 @@ import { container, cString, type Subcommand } from './subcommands.js';
 const BITS = 256;
 const BITS_MAX = 4096n;
 const LOG_ENTRIES = 10n;
+const NO_FILE =
+  'ERR This instance is not configured to use an ACL file: the cluster keeps the users. Use ACL SETUSER, or kvorum user load <file>';
 
-type AclTable = CommandTable & { readonly acl: AclCommands };
-
-/** All users, including a `default` user for anonymous clients, which Redis always has. */
-function usersOf(client: Client): readonly User[] {
-  const { access } = client.server;
-  const { anonymous, users } = access;
-  if (users.some(({ name }) => name === 'default')) return users;
-  const off = { disabled: true, commands: ['-@all'] } as const;
-  return [...users, { name: 'default', password: null, grants: anonymous.grants, ...(anonymous.isNobody && off) }];
+function accountNamed(client: Client, name: string): Account | undefined {
+  return accountsOf(client.server.access).find(({ user }) => user.name === name);
 }
 
-function userNamed(client: Client, name: string): User | undefined {
-  return usersOf(client).find((user) => user.name === name);
-}
-
-/** Passwords are omitted, since their hashes have no Redis format. */
-function flagsOf({ server: { access } }: Client, { disabled, name }: User): readonly string[] {
-  if (disabled === true) return ['off'];
-  return access.principalNamed(name) === access.anonymous ? ['on', 'nopass'] : ['on'];
-}
-
-function list({ acl }: AclTable, client: Client, out: ReplyWriter): void {
-  const keyspace = keyspaceOf(client).name;
-  const users = usersOf(client);
-  out.array(users.length);
-  for (const user of users) {
+function list(client: Client, _request: Request, out: ReplyWriter): void {
+  const accounts = accountsOf(client.server.access);
+  out.array(accounts.length);
+  for (const account of accounts) {
     client.server.keepAlive();
-    out.text(
-      ['user', user.name, ...flagsOf(client, user), describeSelectors(selectorsOf(acl, user, keyspace))].join(' '),
-    );
+    out.byteString(`user ${Buffer.from(account.user.name).toString('latin1')} ${describeAccount(account)}`);
   }
 }
 
 function writeSelector(out: ReplyWriter, selector: Selector): void {
-  for (const [name, value] of Object.entries(textsOf(selector))) {
+  for (const [name, value] of Object.entries(fieldsOf(selector))) {
     out.text(name);
-    out.text(value);
+    out.byteString(value);
   }
 }
 
-function getUser({ acl }: AclTable, client: Client, request: Request, out: ReplyWriter): void {
-  const user = userNamed(client, request.text(2));
-  if (user === undefined) {
+function getUser(client: Client, request: Request, out: ReplyWriter): void {
+  const account = accountNamed(client, request.text(2));
+  if (account === undefined) {
     out.nil();
     return;
   }
-  const [first, ...others] = selectorsOf(acl, user, keyspaceOf(client).name);
-  out.map(6);
+  const [first = NOTHING, ...others] = selectorsOf(account.user);
+  const [flags, secrets] = [flagsOf(account.user), listedSecrets(account)];
+  out.map(3 + Object.keys(fieldsOf(first)).length);
   out.text('flags');
-  const flags = flagsOf(client, user);
   out.set(flags.length);
   for (const flag of flags) out.text(flag);
   out.text('passwords');
-  out.array(0);
+  out.array(secrets.length);
+  for (const secret of secrets) out.text(secret);
   writeSelector(out, first);
   out.text('selectors');
   out.array(others.length);
   for (const other of others) {
-    out.map(3);
+    out.map(Object.keys(fieldsOf(other)).length);
     writeSelector(out, other);
   }
 }
@@ -146,18 +130,18 @@ function log(client: Client, request: Request, out: ReplyWriter): void {
   const shown = denials.newestFirst.slice(0, Math.max(0, Number(count)));
   const nowMs = systemClock.wallMs();
   out.array(shown.length);
-  for (const { client: info, count: times, firstMs, id, lastMs, object, reason, user } of shown) {
+  for (const { client: info, context, count: times, firstMs, id, lastMs, object, reason, user } of shown) {
     out.map(10);
     out.text('count');
     out.integer(times);
     for (const [name, value] of [
       ['reason', reason],
-      ['context', 'toplevel'],
+      ['context', context],
       ['object', object],
       ['username', user],
     ] as const) {
       out.text(name);
-      out.text(value);
+      out.byteString(value);
     }
     out.text('age-seconds');
     out.double(Math.max(0, Math.round(nowMs - lastMs)) / 1000);
@@ -175,19 +159,26 @@ function log(client: Client, request: Request, out: ReplyWriter): void {
 }
 
 /** ACL DRYRUN user command [argument …], which as in Redis ignores that a user is off. */
-function dryRun(table: AclTable, client: Client, request: Request, out: ReplyWriter): void {
+function dryRun(table: CommandTable, client: Client, request: Request, out: ReplyWriter): void {
   const name = request.text(2);
   const command = table.find(request.byteString(3).toLowerCase());
-  const user = userNamed(client, name);
+  const user = accountNamed(client, name)?.user;
+  const called = command && calledBy(command, request, 4);
+  const args = request.argumentsAfter(3);
+  const lacksSubcommand =
+    called === command && args.length > 0 && (command?.subcommands ?? command?.shown?.subcommands) !== undefined;
   if (user === undefined) out.error(`ERR User '${cString(name).slice(0, 64)}' not found`);
-  else if (command === undefined) out.error(`ERR Command '${cString(request.byteString(3)).slice(0, 128)}' not found`);
-  else if (!arityMatches(command.arity, request.count - 3) && !admitsLastWord(command, request.argumentsAfter(3))) {
-    out.error(wrongArity(command.name).message);
+  else if (called === undefined || lacksSubcommand)
+    out.error(`ERR Command '${cString(request.byteString(3)).slice(0, 128)}' not found`);
+  else if (!arityMatches(called.arity, args.length + 1) && !admitsLastWord(called, args)) {
+    out.error(wrongArity(called.name).message);
   } else {
-    const principal = new Principal(name, null, user.grants, restrictionsOf(user, table.acl.catalog));
-    const denial = foreseenDenialOf(principal, keyspaceOf(client).name, accessRequestOf(command, request, 3));
+    const denial = new Rights(selectorsOf(user)).denialOf(
+      keyspaceOf(client).name,
+      new CallAccess(called, wordsOf(args, request.onProgress)),
+    );
     if (denial === null) out.ok();
-    else out.byteString(`User ${request.byteString(2)} has no permissions to ${denial.what}`);
+    else out.byteString(denialText(request.byteString(2), denial, true));
   }
 }
 
@@ -214,49 +205,35 @@ async function act(
 }
 
 /** ACL SETUSER name [rule …] */
-function setUser({ acl }: AclTable, client: Client, request: Request): Promise<Answer> {
+function setUser(client: Client, request: Request): Promise<Answer> {
   const name = request.text(2);
-  const rules = Array.from({ length: request.count - 3 }, (_, at) => request.text(at + 3));
+  const rules = Array.from({ length: request.count - 3 }, (_, at) => request.byteString(at + 3));
   const { access, router } = client.server;
-  const known = access.users.find((user) => user.name === name) ?? null;
-  const change = applyRules(acl, name, known, rules);
-  // An invalid rule is not logged, because it may be a password without its `>`.
-  const shown = typeof change === 'string' ? [] : rules.filter((rule) => !/^[><#!]/.test(rule));
-  const shownName = name.replace(/[\s>][^]*/, '').slice(0, 64);
-  return act(client, 'aclSetUser', { name: shownName, rules: shown.join(' ').slice(0, 200) }, async () => {
+  const details: Record<string, string> = { name: name.replace(/[\s>][^]*/, '').slice(0, 64), rules: '' };
+  return act(client, 'aclSetUser', details, async () => {
     refuseFirstFrom(hostIn(client.address), hostIn(client.localAddress), access.isOpen);
-    const { system } = router;
-    if (system === undefined) throw new KvorumError('unsupported_operation', 'This cluster keeps no users');
-    if (typeof change === 'string') throw new RuleError(change);
-    if (access.principalNamed(name) === access.anonymous && !access.isOpen && !access.anonymous.isNobody)
-      throw new RuleError('The option auth.anonymous decides on the rights of clients without a login');
-    const { password } = change;
-    const hash =
-      typeof password === 'string'
-        ? await rehashPassword(checkedPassword(password), known?.password ?? null)
-        : password;
-    await system.users.replace(name, (before) => {
-      checkRightsKept(client);
-      const after = applyRules(acl, name, before, rules);
-      if (typeof after === 'string') throw new RuleError(after);
-      return { ...after.user, password: hash === undefined ? (before?.password ?? null) : hash };
+    const users = router.system?.users.guardedBy(() => checkRightsKept(client));
+    if (users === undefined) throw new KvorumError('unsupported_operation', 'This cluster keeps no users');
+    await users.applyRules([{ name, rules, unstored: unstoredAccount(access, name) }], (account) => {
+      // An invalid rule is not logged, because it may be a password without its `>`.
+      details['rules'] = Buffer.from(
+        rules
+          .filter((rule) => !isSecretRule(rule))
+          .join(' ')
+          .slice(0, 200),
+        'latin1',
+      ).toString();
+      checkAccount(access, account);
     });
     return (out) => out.ok();
   });
-}
-
-/** An invalid ACL rule, with the message that Redis gives. */
-class RuleError extends KvorumError {
-  constructor(message: string) {
-    super('bad_request', message.replace(/^ERR /, ''));
-  }
 }
 
 /** ACL DELUSER name [name …], which replies with the number of deleted users. */
 function deleteUsers(client: Client, request: Request): Answer | Promise<Answer> {
   const names = Array.from({ length: request.count - 2 }, (_, at) => request.text(at + 2));
   const { access, router } = client.server;
-  if (names.includes('default') && !access.users.some(({ name }) => name === 'default')) {
+  if (names.includes(DEFAULT_USER) && !access.users.some(({ name }) => name === DEFAULT_USER)) {
     return failed("ERR The 'default' user cannot be removed");
   }
   return act(client, 'aclDelUser', { names: names.join(' ').slice(0, 200) }, async () => {
@@ -278,11 +255,10 @@ const FACTS = { flags: ['noscript', 'loading', 'stale'] } as const;
 const ADMIN = { flags: ['admin', 'noscript', 'loading', 'stale'] } as const;
 
 /** The asynchronous subcommands, which write to the system group. */
-const LATER: Readonly<Record<string, (table: AclTable, client: Client, request: Request) => Answer | Promise<Answer>>> =
-  {
-    'acl|setuser': setUser,
-    'acl|deluser': (_table, client, request) => deleteUsers(client, request),
-  };
+const LATER: Readonly<Record<string, (client: Client, request: Request) => Answer | Promise<Answer>>> = {
+  'acl|setuser': setUser,
+  'acl|deluser': deleteUsers,
+};
 
 function never(): void {
   throw new KvorumError('internal', 'An asynchronous ACL subcommand was run synchronously');
@@ -315,8 +291,8 @@ const SUBCOMMANDS: readonly Subcommand[] = [
     arity: 2,
     since: '6.0.0',
     summary: 'Reload the ACLs from the configured ACL file',
-    help: ['', 'Does nothing: the cluster keeps the users.'],
-    run: (_client, _request, out) => out.ok(),
+    help: ['', 'Refused: the cluster keeps the users, and reads no file.'],
+    run: (_client, _request, out) => out.error(NO_FILE),
   },
   {
     ...ADMIN,
@@ -334,7 +310,7 @@ const SUBCOMMANDS: readonly Subcommand[] = [
     arity: 2,
     since: '6.0.0',
     summary: 'Save the current ACL rules in the configured ACL file',
-    help: ['', 'Does nothing: the cluster keeps the users.'],
+    help: ['', 'Does nothing: each change of a user is durable already.'],
     run: (_client, _request, out) => out.ok(),
   },
   {
@@ -355,9 +331,9 @@ const SUBCOMMANDS: readonly Subcommand[] = [
     summary: 'List the username of all the configured ACL rules',
     help: ['', 'List all the registered usernames.'],
     run: (client, _request, out) => {
-      const users = usersOf(client);
-      out.array(users.length);
-      for (const { name } of users) out.text(name);
+      const accounts = accountsOf(client.server.access);
+      out.array(accounts.length);
+      for (const { user } of accounts) out.text(user.name);
     },
   },
   {
@@ -372,7 +348,7 @@ const SUBCOMMANDS: readonly Subcommand[] = [
 ];
 
 /** The subcommands of ACL that need the command registry. */
-function subcommandsAbout(table: AclTable): readonly Subcommand[] {
+function subcommandsAbout(table: CommandTable): readonly Subcommand[] {
   return [
     {
       ...ADMIN,
@@ -381,8 +357,8 @@ function subcommandsAbout(table: AclTable): readonly Subcommand[] {
       arguments: [string('username')],
       since: '6.0.0',
       summary: 'Get the rules for a specific ACL user',
-      help: ['<username>', "Get the user's details, in the keyspace of the connection."],
-      run: (client, request, out) => getUser(table, client, request, out),
+      help: ['<username>', "Get the user's details."],
+      run: getUser,
     },
     {
       ...ADMIN,
@@ -390,8 +366,8 @@ function subcommandsAbout(table: AclTable): readonly Subcommand[] {
       arity: 2,
       since: '6.0.0',
       summary: 'List the current ACL rules in ACL config file format',
-      help: ['', 'Show what each user may do in the keyspace of the connection, in config file format.'],
-      run: (client, _request, out) => list(table, client, out),
+      help: ['', 'Show users details in config file format.'],
+      run: list,
     },
     {
       ...FACTS,
@@ -419,7 +395,7 @@ function subcommandsAbout(table: AclTable): readonly Subcommand[] {
   ];
 }
 
-export function createAclCommand(table: AclTable): LaterCommand {
+export function createAclCommand(table: CommandTable): LaterCommand {
   const local = container(
     {
       name: 'acl',
@@ -438,7 +414,7 @@ export function createAclCommand(table: AclTable): LaterCommand {
       const found = subcommandNamed(local, request);
       const later = found === undefined ? undefined : LATER[found.name];
       if (later !== undefined && found !== undefined && arityMatches(found.arity, request.count)) {
-        return later(table, client, request);
+        return later(client, request);
       }
       return (out) => local.run(client, request, out);
     },

@@ -2,6 +2,7 @@
 // sequence of requests (../across/). So does FLUSHDB in a merging keyspace.
 
 import { Buffer } from 'node:buffer';
+import { WRITE } from '../../../access/selectors.js';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import { partlyDone } from '../../../base/errors/partial.js';
 import type { CallSpec } from '../../../commands/definition.js';
@@ -18,7 +19,7 @@ import { leaderlessRefusal } from '../leaderless.js';
 import { errorLine, NOT_AN_INTEGER, Refusal } from '../replies.js';
 import type { Request } from '../request.js';
 import { readOf, submittedBy } from '../keyspace-promises.js';
-import { checkRightsKept, deny, keyDenial } from '../rights.js';
+import { checkRightsKept, deny } from '../rights.js';
 import { readAs, writeRefusal } from '../semisync.js';
 import { answerCall, callsOf, writeCommandOf } from './calls.js';
 import type { Answer, CommandFacts, LaterCommand, RespCommand } from './command.js';
@@ -37,9 +38,14 @@ function targetOf(client: Client, request: Request, at: number, key: KeyString):
   if (keyspace === undefined) {
     return request.integer(at) === null ? NOT_AN_INTEGER : new Refusal('ERR DB index is out of range');
   }
-  if (!client.principal.unlimited && !client.principal.mayUse('write', keyspace.name, key)) {
-    return deny(client, keyDenial(key));
-  }
+  const written = {
+    name: request.byteString(0).toLowerCase(),
+    firstArgument: request.byteString(1),
+    keys: [key],
+    needs: [WRITE],
+  };
+  if (client.principal.rights.denialOf(keyspace.name, written) !== null)
+    return deny(client, { reason: 'key', object: key, at: 0 });
   return writeRefusal({ keyspace, readOnly: false, server: client.server }) ?? keyspace;
 }
 
@@ -160,11 +166,11 @@ function copyAcross(facts: CommandFacts): Across {
   };
 }
 
-/** The keyspaces that the client can select and may write in full. */
+/** The keyspaces that the client can select, and in which it may run FLUSHALL. */
 function writableKeyspaces(client: Client): readonly Keyspace[] {
   const { principal, server } = client;
   return server.databases.filter(
-    (keyspace) => keyspace !== undefined && (principal.unlimited || principal.mayUseAll('write', keyspace.name)),
+    (keyspace) => keyspace !== undefined && principal.rights.mayRun('flushall', keyspace.name),
   ) as readonly Keyspace[];
 }
 

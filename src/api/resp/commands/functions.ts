@@ -2,6 +2,7 @@
  * FUNCTION, which reads and changes the libraries in the system group. Each subcommand is a function of the libraries, so
  * that a transaction can run several in a row and store the outcome at once.
  */
+import { commandDenial } from '../../../access/rights.js';
 import { latin1ToBytes } from '../../../../native-like/bytes/index.js';
 import { KvorumError } from '../../../base/errors/error.js';
 import { globMatcher } from '../../../base/glob.js';
@@ -16,7 +17,7 @@ import { oneOf, optional, string, word } from '../../../commands/syntax.js';
 import type { Reply } from '../../../commands/types.js';
 import type { FunctionControl } from '../../../replica/system-control.js';
 import { stepsPerByte } from '../../../replica/streams/pubsub/costs.js';
-import { functionsOf, mayUseLibraries } from '../../libraries.js';
+import { functionsOf } from '../../libraries.js';
 import type { Client } from '../client.js';
 import { unlessCutOff } from '../cut-off.js';
 import { subcommandNamed } from '../metadata.js';
@@ -24,7 +25,7 @@ import { checkPattern, spendSteps } from '../patterns.js';
 import { errorLine } from '../replies.js';
 import { writeReply, type ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
-import { commandDenial, deny } from '../rights.js';
+import { deny } from '../rights.js';
 import type { Answer, CommandFlag, LaterCommand } from './command.js';
 import { container, subcommandRefusal, type Subcommand } from './subcommands.js';
 
@@ -62,12 +63,9 @@ function tooManyArguments(name: string): ErrorReply {
   return { error: `ERR unknown subcommand or wrong number of arguments for '${name}'. Try FUNCTION HELP.` };
 }
 
-/**
- * Refuses a user who lacks the role for libraries. Subcommands that earlier releases answered to every user call this
- * only if they reveal or change a library.
- */
-function denial(client: Client, role: 'read' | 'write', name: string): ErrorReply | null {
-  if (mayUseLibraries(client.principal, role)) return null;
+/** Refuses a subcommand unless it is allowed. The user may have lost the right while this replica was catching up. */
+function denial(client: Client, name: string, isAllowed = client.principal.rights.mayRun(name)): ErrorReply | null {
+  if (isAllowed) return null;
   return { error: deny(client, commandDenial(name)).message };
 }
 
@@ -117,8 +115,7 @@ const restore: Edit = async ({ args, client, libraries, spelling }, compiler) =>
 
 function dump({ client, libraries }: Asked): Reply {
   const sources = libraries.all.map(({ source }) => source);
-  // The user may have lost the right while this replica was catching up.
-  return denial(client, 'read', 'function|dump') ?? encodeLibraries(sources, meterOf(client));
+  return denial(client, 'function|dump') ?? encodeLibraries(sources, meterOf(client));
 }
 
 function mapOf(fields: Readonly<Record<string, Reply>>): Reply {
@@ -158,7 +155,8 @@ function list({ args, client, libraries: { all } }: Asked): Reply {
   if (tooSlow !== null) return { error: tooSlow.message };
   const matches = globMatcher(glob, true);
   const listed = all.filter(({ name }) => matches(name));
-  const denied = withCode && listed.length > 0 ? denial(client, 'read', 'function|list') : null;
+  const denied =
+    withCode && listed.length > 0 ? denial(client, 'function|list', client.principal.rights.readsLibraries) : null;
   return denied ?? listed.map((library) => described(library, withCode));
 }
 
@@ -331,7 +329,7 @@ export class FunctionRequest {
     if (edit === undefined) return { libraries, reply: () => this.read(libraries) };
     const outcome = await edit({ ...this.#asked, libraries }, compiler);
     if ('error' in outcome) return { libraries, reply: () => outcome };
-    const denied = outcome.libraries === libraries ? null : denial(this.#asked.client, 'write', name);
+    const denied = outcome.libraries === libraries ? null : denial(this.#asked.client, name);
     return denied === null ? outcome : { libraries, reply: () => denied };
   }
 }

@@ -168,7 +168,7 @@ function login(client: Client, name: string, password: string): Refusal | null |
     router.countRefused('resp', WRONG_PASSWORD.code);
     // People type passwords and tokens as names, so only the name of a user is kept.
     const known = access.loggedName(name);
-    denials.add(client, 'auth', 'AUTH', known ?? UNKNOWN_USER);
+    denials.add(client, 'auth', 'AUTH', { user: known ?? UNKNOWN_USER });
     failedLogin(hostIn(client.address), known);
     return WRONG_PASSWORD;
   };

@@ -365,8 +365,8 @@ function consensus(client: Client): Fields {
     ['region', router.region ?? ''],
   ];
   for (const keyspace of router.keyspaces) {
-    const { readPrefixes, reads } = client.principal.rightsIn(keyspace.name);
-    if (!reads && readPrefixes.length === 0) continue;
+    const { rights } = client.principal;
+    if (!rights.hasKeysIn(keyspace.name) && !rights.hasRulesIn(keyspace.name)) continue;
     const { engine, revision } = statusOf(keyspace);
     const state =
       'appliedIndex' in engine
@@ -401,10 +401,10 @@ function errorStats({ server }: Client): Fields {
   return codes.map(([code, count]) => [`errorstat_${code.replace(/[:#\n\r]/g, '_')}`, `count=${count}`] as const);
 }
 
-/** The partitions that INFO counts, by database number. A database that the user may not read in full has none. */
+/** The partitions that INFO counts, by database number. A database whose keys the user may not count has none. */
 function countedGroups({ principal, server }: Client): (readonly Keyspace[])[] {
   return Array.from(server.databases, (database) => {
-    if (database === undefined || !principal.mayUseAll('read', database.name)) return [];
+    if (database === undefined || !principal.rights.countsKeys(database.name)) return [];
     const own = ownPartitions(server, database)?.partitions;
     return slotGroups(database).flatMap((group, at) => (own?.includes(at) === false ? [] : groupsOf(group)));
   });
@@ -489,7 +489,7 @@ export const INFO: RespCommand = {
 
 /** A count of distinct names tells whether another client tracks a guessed name, so it needs the right to read all keys. */
 function trackingTotals({ principal, server: { databases, tracking } }: Client): Fields {
-  if (databases.some((each) => each !== undefined && !principal.mayUseAll('read', each.name))) return [];
+  if (databases.some((each) => each !== undefined && !principal.rights.readsAll(each.name))) return [];
   return [
     ['tracking_total_keys', tracking?.table.keys ?? 0],
     ['tracking_total_items', tracking?.table.items ?? 0],

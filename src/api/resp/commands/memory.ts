@@ -43,7 +43,7 @@ const USAGE = readCommand<Usage, number | ErrorReply | null>({
 
 function keysOf({ principal, server }: Client): number {
   const readable = server.databases.filter(
-    (keyspace) => keyspace !== undefined && principal.mayUseAll('read', keyspace.name),
+    (keyspace) => keyspace !== undefined && principal.rights.countsKeys(keyspace.name),
   );
   return readable.reduce((sum, keyspace) => sum + (keyspace === undefined ? 0 : statusOf(keyspace).keys), 0);
 }

@@ -11,7 +11,6 @@ import { checkPattern, spendSteps } from '../patterns.js';
 import { Refusal } from '../replies.js';
 import type { ReplyWriter } from '../reply-writer.js';
 import type { Request } from '../request.js';
-import { mayReadChannel } from '../rights.js';
 import type { LocalCommand, RespCommand } from './command.js';
 import { container, type Subcommand } from './subcommands.js';
 
@@ -125,7 +124,7 @@ const FACTS = { flags: ['pubsub', 'loading', 'stale'] } as const;
 function listNames(kind: SubscriptionKind): Subcommand['run'] {
   return (client, request, out) => {
     const { principal, server } = client;
-    const all = [...server.pubsub.subscriptions.names(kind)].filter((name) => mayReadChannel(principal, name));
+    const all = [...server.pubsub.subscriptions.names(kind)].filter((name) => principal.rights.hears(name));
     const pattern = request.count === 3 ? request.byteString(2) : '*';
     const bytes = all.reduce((sum, { length }) => sum + length, 0);
     // Each name costs a step, even if the pattern needs no matching.
@@ -144,7 +143,7 @@ function listCounts(kind: SubscriptionKind): Subcommand['run'] {
     for (let at = 2; at < request.count; at++) {
       const name = request.byteString(at);
       out.byteString(name);
-      out.integer(mayReadChannel(principal, name) ? pubsub.subscriptions.subscribers(kind, name) : 0);
+      out.integer(principal.rights.hears(name) ? pubsub.subscriptions.subscribers(kind, name) : 0);
     }
   };
 }

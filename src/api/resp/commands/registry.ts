@@ -2,7 +2,6 @@ import { Buffer } from 'node:buffer';
 import { assert } from '../../../base/assert.js';
 import { CALLS } from '../../../commands/table.js';
 import { equalsIgnoringCase } from '../request.js';
-import { AclCommands } from '../acl-commands.js';
 import { createAclCommand } from './acl.js';
 import { CROSS_KEYSPACE_COMMANDS } from './cross-keyspace.js';
 import { commandOf, GET, SET } from './calls.js';
@@ -37,14 +36,12 @@ const NAME_BYTES_MAX = 20;
 /** Finds commands by the bytes of their name, in any case, without making a string of them. */
 export class CommandRegistry {
   readonly all: readonly RespCommand[];
-  readonly acl: AclCommands;
   readonly #byName = new Map<string, RespCommand>();
   readonly #buckets: RespCommand[][] = Array.from({ length: BUCKETS }, () => []);
 
   /** `hidden` commands are found but not listed. */
   constructor(commands: readonly RespCommand[], hidden: readonly RespCommand[]) {
     this.all = [...commands, createCommandCommand(this), createAclCommand(this)];
-    this.acl = new AclCommands(this.all);
     for (const command of [...this.all, ...hidden]) {
       const { name } = command;
       assert(!this.#byName.has(name), `one command is named ${name}`);

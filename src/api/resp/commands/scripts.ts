@@ -4,7 +4,7 @@ import { integerOf } from '../../../commands/arguments.js';
 import { readScript } from '../../../commands/execute.js';
 import type { ArgumentList } from '../../../commands/facts.js';
 import type { Reply } from '../../../commands/index.js';
-import { scriptCallerOf } from '../../../commands/script-caller.js';
+import { rightsOfScripts } from '../../../commands/script-caller.js';
 import { checkScript, isFunctionCall, NO_SCRIPT, refusedScript } from '../../../commands/scripts.js';
 import {
   anyNumber,
@@ -26,13 +26,13 @@ import { sha1 } from '../../../lua/redis-helpers.js';
 import { hasPartitions, merges } from '../../../replica/capabilities.js';
 import type { ScriptControl } from '../../../replica/system-control.js';
 import { needsCalls } from '../../leaderless.js';
-import { keyspaceOf, trackerOf, type Client } from '../client.js';
+import { keyspaceOf, levelOf, trackerOf, type Client } from '../client.js';
 import { isCutOff, unlessCutOff } from '../cut-off.js';
 import { subcommandNamed } from '../metadata.js';
 import { Refusal, SYNTAX_ERROR } from '../replies.js';
 import { writeReply } from '../reply-writer.js';
 import type { Request } from '../request.js';
-import { commandDenial, deny } from '../rights.js';
+import { refusedIn } from '../rights.js';
 import { answerCall, callsOf } from './calls.js';
 import {
   readCommand,
@@ -96,7 +96,9 @@ export function scriptHead(
 }
 
 export function callerOf(client: Client): ScriptCaller {
-  const caller = scriptCallerOf(client.principal, keyspaceOf(client).name, client.database, client.time.lastUs);
+  const { database, principal, time } = client;
+  const rights = principal.unlimited ? null : rightsOfScripts(principal, keyspaceOf(client).name, levelOf(client));
+  const caller = { database, rights, toldUs: time.lastUs };
   return client.server.settings.luaNumberFormat === '17-digits' ? { ...caller, uses17Digits: true } : caller;
 }
 
@@ -304,12 +306,9 @@ export function scriptEntry(request: Request): CallRequest | null {
   return { name: 'script', args: [Buffer.from('load'), new Uint8Array(request.bytes(2))] };
 }
 
-/** Refuses the SCRIPT FLUSH of a user who may not write every keyspace, because all of them share the scripts. */
+/** Refuses the SCRIPT FLUSH of a user who may not run it in every keyspace, because all of them share the scripts. */
 export function flushRefusal(client: Client, { args }: CallRequest): Refusal | null {
-  const { principal, server } = client;
-  if (args.length > 1 || principal.unlimited) return null;
-  const mayFlush = server.router.keyspaces.every(({ name }) => principal.mayUseAll('write', name));
-  return mayFlush ? null : deny(client, commandDenial('script|flush'));
+  return args.length > 1 ? null : refusedIn(client, client.server.router.keyspaces, 'script|flush');
 }
 
 function isFlushMode(request: Request): boolean {

@@ -11,7 +11,7 @@ import { shareName, type Client } from '../client.js';
 import type { RespCommand } from '../commands/command.js';
 import type { ReplyObserver } from '../reply-queue.js';
 import type { Request } from '../request.js';
-import { accessRequestOf } from '../rights.js';
+import { accessRequestOf, calledBy } from '../rights.js';
 import type { Tracker } from './tracker.js';
 import type { Tracking } from './tracking.js';
 import { WrittenKeys } from './written-keys.js';
@@ -85,7 +85,9 @@ class TrackedRequest implements ReplyObserver {
       this.#read = command.queuedKeys;
       return true;
     }
-    const { flags, keys } = accessRequestOf(command, request);
+    const { flags } = calledBy(command, request);
+    const asked = accessRequestOf(command, request);
+    const keys = asked.takesKeys ? asked.keys : null;
     this.#read = command.group === 'scripting' ? null : keys;
     return keys !== null && flags.includes('readonly');
   }

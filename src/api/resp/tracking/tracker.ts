@@ -64,14 +64,14 @@ export class Tracker {
   readonly #keyspaces = new Set<string>();
   #isSwept = false;
   #namedBytes = 0;
-  #grants: Principal['grants'];
+  #rights: Principal['rights'];
   #user: Principal['user'];
 
   constructor(client: TrackingClient, host: TrackerHost, prefixMemory: Share) {
     this.#client = client;
     this.#host = host;
     this.#prefixMemory = prefixMemory;
-    this.#grants = client.principal.grants;
+    this.#rights = client.principal.rights;
     this.#user = client.principal.user;
   }
 
@@ -196,18 +196,18 @@ export class Tracker {
   /** Handles unknown changes of a keyspace. As in Redis, a flush concerns every client that may read there. */
   onGap(keyspace: string, isFlush: boolean): void {
     this.own.forget();
-    const { reads, readPrefixes } = this.#client.principal.rightsIn(keyspace);
-    const mayCacheAny = (isFlush || this.options?.mode === 'bcast') && (reads || readPrefixes.length > 0);
+    const mayCacheAny =
+      (isFlush || this.options?.mode === 'bcast') && this.#client.principal.rights.hasKeysIn(keyspace);
     if (mayCacheAny || this.#keyspaces.has(keyspace)) this.#emptyCache(!isFlush);
   }
 
   /** A client is not told of the keys that it may no longer read, so it must drop them now. */
   onRightsChanged(): void {
-    const [before, user] = [this.#grants, this.#user];
+    const [before, user] = [this.#rights, this.#user];
     this.#user = this.#client.principal.user;
-    this.#grants = this.#client.principal.grants;
+    this.#rights = this.#client.principal.rights;
     this.#isSwept = false;
-    if (!isDeepStrictEqual(before, this.#grants)) this.#emptyCache(user === this.#user);
+    if (!isDeepStrictEqual(before.selectors, this.#rights.selectors)) this.#emptyCache(user === this.#user);
   }
 
   /** Sends names if possible. After a null, node-redis 5 would still cache the replies that are under way. */
@@ -287,7 +287,7 @@ export class Tracker {
 type NamedKey = Pick<KeyChange, 'key' | 'keyspace'>;
 
 function mayRead({ principal }: TrackingClient, { key, keyspace }: NamedKey): boolean {
-  return principal.unlimited || principal.mayUse('read', keyspace, key);
+  return principal.unlimited || principal.rights.knowsKey(keyspace, key);
 }
 
 const out = new ReplyWriter();

@@ -31,7 +31,7 @@ export class WrittenKeys {
     this.#tracking = tracking;
     this.#client = client;
     this.#keyspace = client.keyspace;
-    this.#keys = accessRequestOf(command, request).keys ?? [];
+    this.#keys = accessRequestOf(command, request).keys;
     this.#isAcross = command.kind !== 'write' || command.across !== undefined;
   }
 

@@ -147,6 +147,7 @@ export class RuntimeKeyspaces implements SystemControl {
       absent: () => this.absent(),
     });
     this.users = new UserControl({
+      level: options.replica.level,
       submit,
       awaitPropagation: () => this.#options.awaitPropagation(),
       store: options.store,

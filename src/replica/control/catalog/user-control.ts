@@ -1,17 +1,16 @@
+import { lineError } from '../../../access/acl-file.js';
+import { applyRules, type Account } from '../../../access/acl-rules.js';
 import { withRules } from '../../../access/command-rules.js';
-import { withDenied } from '../../../access/denied-commands.js';
+import { ABOUT_ALL_KEYS, withDenied } from '../../../access/denied-commands.js';
 import { isAdmin, sameGrant, type Grant } from '../../../access/grants.js';
-import {
-  checkedPassword,
-  hashPassword,
-  hashToken,
-  mintSecret,
-  mintToken,
-  rehashPassword,
-} from '../../../access/secrets.js';
+import { checkedPassword, hashToken, mintSecret, mintToken, PasswordHasher } from '../../../access/secrets.js';
+import { ACL_LEVEL } from '../../../kv/feature-level.js';
 import {
   checkedUserName,
   managesUsers,
+  needsAclLevel,
+  passwordsOf,
+  withPasswords,
   TOKENS_MAX,
   USERS_MAX,
   type KnownUsers,
@@ -20,11 +19,11 @@ import {
 } from '../../../access/users.js';
 import type { ReplicaId } from '../../../base/brand.js';
 import type { Clock } from '../../../base/clock.js';
-import { KvorumError } from '../../../base/errors/error.js';
+import { isKvorumError, KvorumError } from '../../../base/errors/error.js';
 import { LIMITS } from '../../../base/limits.js';
 import type { CommandResult, KvReader, Operation } from '../../../kv/types.js';
-import type { Keyspace } from '../../router.js';
-import type { NewToken, UserControl as Control } from '../../system-control.js';
+import type { ClusterLevelView, Keyspace } from '../../router.js';
+import type { EditedAccount, NewToken, RuleEdit, UserControl as Control } from '../../system-control.js';
 import { changeOfUsers, readUsers, revisionOfUsers, type UserChange } from './user-records.js';
 
 /** Maximum attempts at a compare-and-swap of the users. */
@@ -36,6 +35,7 @@ export interface UserControlOptions {
   /** The locally applied state of the system group. */
   reader(): KvReader;
   readonly clock: Clock;
+  readonly level: Pick<ClusterLevelView, 'current' | 'settling' | 'waitsFor'>;
   /** The members that are down. */
   absent(): readonly ReplicaId[];
   submit(operations: readonly Operation[]): Promise<CommandResult>;
@@ -63,11 +63,12 @@ export class UserControl implements Control {
 
   async create(name: string, password: string | null, grants: readonly Grant[]): Promise<void> {
     checkedUserName(name);
-    const hash = password === null ? null : await hashPassword(checkedPassword(password));
+    const passwords =
+      password === null ? [] : [await (await this.#hasher()).hash({ text: checkedPassword(password) }, [], true)];
     await this.#change(({ users }) => {
       if (users.some((user) => user.name === name)) throw new KvorumError('user_exists', `User ${name} already exists`);
       if (users.length >= USERS_MAX) throw new KvorumError('bad_request', `There are ${USERS_MAX} users already`);
-      const user = { name, password: hash, grants };
+      const user = withPasswords({ name, password: null, grants }, passwords);
       if (users.length === 0) this.#checkFirst(user);
       return { put: [user] };
     });
@@ -76,11 +77,11 @@ export class UserControl implements Control {
   /**
    * Validates the first user, which turns authentication on: it must be an admin, and every replica must enforce it.
    */
-  #checkFirst({ grants, password }: User): void {
-    if (!isAdmin(grants) || password === null) {
+  #checkFirst(...users: readonly User[]): void {
+    if (!users.some(managesUsers)) {
       throw new KvorumError(
         'last_admin',
-        'The first user needs the role admin and a password, as no other user could create further ones',
+        'The first user needs the role admin (~* +@all) and a password, as no other user could create further ones',
       );
     }
     this.#checkAllRun();
@@ -100,6 +101,7 @@ export class UserControl implements Control {
         `One request must add fewer than ${LIMITS.batchOperations} users and tokens`,
       );
     }
+    await this.#options.level.settling;
     await this.#change((known) => {
       const names = new Set(known.users.map(({ name }) => name));
       const ids = new Set(known.tokens.map(({ id }) => id));
@@ -123,9 +125,73 @@ export class UserControl implements Control {
   }
 
   async setPassword(name: string, password: string): Promise<void> {
-    const kept = this.known.users.find((user) => user.name === name)?.password ?? null;
-    const hash = await rehashPassword(checkedPassword(password), kept);
-    await this.#replace(name, (user) => ({ ...user, password: hash }));
+    const secret = { text: checkedPassword(password) };
+    const hasher = await this.#hasher();
+    await this.#change(async ({ users }) => {
+      const { nopass: _nopass, ...user } = users.find((each) => each.name === name) ?? unknown(name);
+      // The same password keeps its hash, so that setting it again closes no connection.
+      const [kept] = await hasher.matching(secret, passwordsOf(user));
+      return { put: [withPasswords(user, [kept ?? (await hasher.hash(secret, [], true))])] };
+    });
+  }
+
+  async #hasher(): Promise<PasswordHasher> {
+    const { level } = this.#options;
+    await level.settling;
+    return new PasswordHasher(level.current >= ACL_LEVEL);
+  }
+
+  async applyRules(
+    edits: readonly RuleEdit[],
+    check: (account: Account) => void,
+    isDryRun = false,
+  ): Promise<readonly EditedAccount[]> {
+    const hasher = await this.#hasher();
+    let edited: EditedAccount[] = [];
+    await this.#change(async ({ tokens, users }) => {
+      const byName = new Map<string, User>(users.map(({ created: _created, ...user }) => [user.name, user]));
+      edited = [];
+      for (const { name, number, rules, unstored } of edits) {
+        const user = byName.get(name);
+        const before = user === undefined ? null : { user, tokens: tokens.filter((token) => token.user === name) };
+        try {
+          if (before === null) checkedUserName(name);
+          const after = await applyRules(before ?? unstored, rules, hasher);
+          check(after);
+          byName.set(name, after.user);
+          edited.push({ before, after });
+        } catch (error) {
+          throw number !== undefined && isKvorumError(error) && error.code === 'bad_request'
+            ? lineError(number, error.message)
+            : error;
+        }
+      }
+      if (edited.length === 0) return {};
+      if (byName.size > USERS_MAX) throw new KvorumError('bad_request', `A cluster has at most ${USERS_MAX} users`);
+      if (users.length === 0) this.#checkFirst(...byName.values());
+      refuseLockOut([...byName.values()]);
+      const put = edited.map(({ after }) => after.user);
+      const removed = edited.flatMap(
+        ({ after, before }) => before?.tokens.filter((token) => !after.tokens.includes(token)) ?? [],
+      );
+      if (put.length + removed.length >= LIMITS.batchOperations)
+        throw new KvorumError(
+          'too_many_operations',
+          `One request must change fewer than ${LIMITS.batchOperations} users and tokens`,
+        );
+      this.#checkLevel(put);
+      return isDryRun ? {} : { put, deleteTokens: removed.map(({ id }) => id) };
+    });
+    return edited;
+  }
+
+  /** A replica of release 0.10 would ignore the new fields of a user, and so enforce other rights and passwords. */
+  #checkLevel(users: readonly User[]): void {
+    const { current, waitsFor } = this.#options.level;
+    if (current >= ACL_LEVEL || !users.some(needsAclLevel)) return;
+    const who = waitsFor.length === 0 ? '' : `, which waits for ${waitsFor.join(', ')}`;
+    const detail = `ACL rules about commands, keys and channels, nopass, #hash and a second password need feature level ${ACL_LEVEL}${who}: finish the upgrade, or use kvorum user`;
+    throw new KvorumError('unsupported_operation', detail);
   }
 
   async grant(name: string, grant: Grant): Promise<void> {
@@ -139,7 +205,10 @@ export class UserControl implements Control {
     await this.#replace(name, (user) => {
       const grants = user.grants.filter((each) => !sameGrant(each, grant));
       if (grants.length < user.grants.length) return { ...user, grants };
-      throw new KvorumError('unknown_user', `${name} has no such grant: kvorum user list shows all grants`);
+      throw new KvorumError(
+        'unknown_user',
+        `${name} has no such grant: kvorum user list shows all grants${user.selectors === undefined ? '' : ', and ACL SETUSER changes its rules'}`,
+      );
     });
   }
 
@@ -151,7 +220,13 @@ export class UserControl implements Control {
     await this.#replace(name, (user) => {
       const rules = user.commands && withRules(user.commands, ...commands.map((command) => `+${command}`));
       const denied = user.denied?.filter((each) => !commands.includes(each)) ?? [];
-      return withDenied({ ...user, ...(rules && { commands: rules }) }, denied);
+      // The commands about all keys would reach beyond the patterns of a selector, so they come only with all keys.
+      const selectors = user.selectors?.map((selector, at) => {
+        const added =
+          at > 0 ? [] : commands.filter((each) => selector.keys.includes('~*') || !ABOUT_ALL_KEYS.includes(each));
+        return { ...selector, commands: withRules(selector.commands, ...added.map((each) => `+${each}`)) };
+      });
+      return withDenied({ ...user, ...(rules && { commands: rules }), ...(selectors && { selectors }) }, denied);
     });
   }
 
@@ -186,7 +261,11 @@ export class UserControl implements Control {
     const expiresAtMs = lifeMs === null ? null : createdMs + lifeMs;
     const token = { id, user, hash: hashToken(text), createdMs, expiresAtMs, ...(label !== null && { label }) };
     await this.#change(({ tokens, users }) => {
-      if (!users.some(({ name }) => name === user)) throw unknownUser(user);
+      if ((users.find(({ name }) => name === user) ?? unknown(user)).nopass === true)
+        throw new KvorumError(
+          'bad_request',
+          `Any password logs in as ${user}: take nopass away first, with ACL SETUSER ${user} resetpass`,
+        );
       const expired = tokens.filter((each) => each.expiresAtMs !== null && each.expiresAtMs <= createdMs);
       if (tokens.length - expired.length >= TOKENS_MAX) {
         throw new KvorumError('bad_request', `There are ${TOKENS_MAX} tokens already`);
@@ -204,7 +283,7 @@ export class UserControl implements Control {
   }
 
   /** Applies the change that `next` derives from the current users, calling it again after a conflict. */
-  async #change(next: (known: KnownUsers) => UserChange): Promise<void> {
+  async #change(next: (known: KnownUsers) => UserChange | Promise<UserChange>): Promise<void> {
     for (let attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
       const { known, revision } = await this.#newest().catch((error: unknown) => {
         // Without a majority the system group has no leader, so name the replicas that are down.
@@ -212,8 +291,10 @@ export class UserControl implements Control {
         throw error;
       });
       this.#checkRights();
-      const change = next(known);
+      const change = await next(known);
       if (Object.keys(change).length === 0) return;
+      this.#checkRights(); // Hashing passwords takes time.
+      this.#checkLevel(change.put ?? []);
       const { operations } = await this.#options.submit(changeOfUsers(revision, known.secret ?? mintSecret(), change));
       const { status } = operations[0] ?? {};
       if (status !== 'created' && status !== 'replaced') continue;
@@ -242,9 +323,16 @@ export class UserControl implements Control {
 /** Refuses a change that would leave no admin who can log in. */
 function refuseLockOut(users: readonly User[]): void {
   if (users.some(managesUsers)) return;
-  const denials = users.some(({ commands, denied, grants }) => (commands ?? denied) !== undefined && isAdmin(grants));
+  const denials = users.some(
+    ({ commands, denied, grants, selectors }) =>
+      selectors !== undefined || ((commands ?? denied) !== undefined && isAdmin(grants)),
+  );
   const detail = 'No user with the role admin and a password would be left';
   throw new KvorumError('last_admin', denials ? `${detail} that is denied no command` : detail);
+}
+
+function unknown(name: string): never {
+  throw unknownUser(name);
 }
 
 function unknownUser(name: string): KvorumError {

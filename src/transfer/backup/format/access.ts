@@ -3,6 +3,7 @@ import { isCommandRule } from '../../../access/command-rules.js';
 import { CHANNELS, DENIABLE, withDenied } from '../../../access/denied-commands.js';
 import { isClusterWide, USER_ROLES, type Grant } from '../../../access/grants.js';
 import type { PasswordHash } from '../../../access/secrets.js';
+import { areSelectors } from '../../../access/selectors.js';
 import { checkedUserName, hasRules, type Token, type User } from '../../../access/users.js';
 import { KvorumError } from '../../../base/errors/error.js';
 
@@ -68,7 +69,16 @@ export function savedUser(user: User): User {
 
 function checkedUser(value: unknown): User {
   const members = membersOf('user', value);
-  const { disabled, name: given, password, restricted = members, ruled = restricted } = members;
+  const {
+    disabled,
+    hashes,
+    name: given,
+    nopass,
+    password,
+    selectors,
+    restricted = members,
+    ruled = restricted,
+  } = members;
   const name = checkedUserName(given);
   const { channels, commands: rules, denied = [], grants } = membersOf(`restrictions of user ${name}`, ruled);
   need(rules === undefined || (Array.isArray(rules) && rules.every(isCommandRule)), `ACL rule of user ${name}`);
@@ -81,10 +91,19 @@ function checkedUser(value: unknown): User {
     `denied command of user ${name}`,
   );
   need(disabled === undefined || typeof disabled === 'boolean', `"disabled" of user ${name}`);
+  need(nopass === undefined || nopass === true, `"nopass" of user ${name}`);
+  need(selectors === undefined || areSelectors(selectors), `selector of user ${name}`);
   const user: User = {
     name,
     password: password === null ? null : checkedHash(`password hash of user ${name}`, password),
     grants: listOf(`grants of user ${name}`, grants).map((grant) => checkedGrant(`grant of user ${name}`, grant)),
+    ...(hashes !== undefined && {
+      hashes: listOf(`passwords of user ${name}`, hashes).map((hash) =>
+        checkedHash(`password hash of user ${name}`, hash),
+      ),
+    }),
+    ...(nopass !== undefined && { nopass }),
+    ...(selectors !== undefined && { selectors }),
     ...(rules !== undefined && { commands: rules }),
     ...(channels !== undefined && { channels }),
     ...(disabled === true && { disabled }),

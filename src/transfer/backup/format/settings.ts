@@ -21,6 +21,8 @@ export interface SavedAccess extends SavedUsers {
   readonly takes_denials?: true;
   /** Without this field, the CLI of 0.10 refuses to restore users with rules, or with the role backup. */
   readonly takes_rules?: true;
+  /** True if the cluster stores selectors, several passwords and `nopass`. Release 0.10 would drop them without a word. */
+  readonly takes_selectors?: true;
 }
 
 /** Users, tokens and keyspace options: the answer of GET /admin/backup/settings. */

@@ -86,7 +86,13 @@ export function withDatabaseGrants(users: readonly User[], names: ReadonlyMap<st
   return users.map((user) => {
     const grants = [...user.grants];
     for (const grant of user.grants.flatMap(carried)) if (!grants.some((g) => sameGrant(g, grant))) grants.push(grant);
-    return { ...user, grants };
+    const selectors = user.selectors?.map(({ keyspaces, ...selector }) => {
+      const more = keyspaces?.flatMap((keyspace) =>
+        carried({ role: 'read', keyspace }).flatMap((grant) => grant.keyspace ?? []),
+      );
+      return { ...selector, ...(keyspaces && { keyspaces: [...new Set([...keyspaces, ...(more ?? [])])] }) };
+    });
+    return { ...user, grants, ...(selectors && { selectors }) };
   });
 }
 
@@ -94,7 +100,14 @@ export function withDatabaseGrants(users: readonly User[], names: ReadonlyMap<st
 export function compareGrants(users: readonly User[], names: ReadonlyMap<string, string>, warn: Warn): void {
   const databases = renamedDatabases(names).map(([, name]) => name);
   const like = parseDatabaseName(databases[0] ?? '')?.like;
-  const gaining = like === undefined ? [] : users.filter(({ grants }) => grants.some((g) => g.keyspace === like));
+  const gaining =
+    like === undefined
+      ? []
+      : users.filter(
+          ({ grants, selectors = [] }) =>
+            grants.some((g) => g.keyspace === like) ||
+            selectors.some(({ keyspaces }) => keyspaces?.includes(like) === true),
+        );
   if (gaining.length === 0) return;
   const who = gaining.map(({ name }) => name).join(', ');
   warn(`Keyspace ${like} is the default one here, so the grants of ${who} for it also cover ${databases.join(', ')}.`);

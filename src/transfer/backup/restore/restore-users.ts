@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import { sameGrant } from '../../../access/grants.js';
 import { hashToken, mintToken } from '../../../access/secrets.js';
-import { managesUsers, type Token, type User } from '../../../access/users.js';
+import { managesUsers, needsAclLevel, passwordsOf, type Token, type User } from '../../../access/users.js';
 import { checkedUsers, savedUser, type SavedUsers } from '../format/access.js';
 import type { BackupHead } from '../format/documents.js';
 import type { ClusterSettings } from '../format/settings.js';
@@ -54,7 +54,11 @@ export function planUsers(
       return none(`The users of the backup (${namesOf(access.users)}) are not restored; --users adds them. ${OPEN}`);
     return wanted === undefined && isWhole ? none(...leftOut(target.access, access)) : none();
   }
-  return missingIn(target.access, access);
+  const plan = missingIn(target.access, access);
+  const newer = target.access.takes_selectors === true ? [] : plan.users.filter(needsAclLevel);
+  if (newer.length === 0) return plan;
+  const detail = `The users ${namesOf(newer)} need a cluster whose upgrade from 0.10 is finished, and nothing was written. --no-users restores the keys alone`;
+  throw new KvorumError('unsupported_operation', detail);
 }
 
 /** The warning about the users and tokens that `--users` would add, if there are any. */
@@ -76,7 +80,9 @@ function missingIn(present: SavedUsers, saved: SavedUsers): UserPlan {
   const ids = new Set(present.tokens.map(({ id }) => id));
   const kept = saved.users.filter(({ name }) => byName.has(name));
   const otherRights = kept.filter((user) => !sameRights(user, byName.get(user.name) ?? user));
-  const otherPassword = kept.filter(({ name, password }) => byName.get(name)?.password?.hash !== password?.hash);
+  const otherPassword = kept.filter(
+    (user) => !isDeepStrictEqual(passwordsOf(user), passwordsOf(byName.get(user.name) ?? user)),
+  );
   // A token must not gain the rights of another user of the same name.
   const foreign = new Set(otherRights.map(({ name }) => name));
   const warnings: string[] = [];
@@ -98,7 +104,10 @@ function sameRights(one: User, other: User): boolean {
   const covers = (a: User, b: User): boolean => a.grants.every((grant) => b.grants.some((g) => sameGrant(grant, g)));
   return (
     one.disabled === other.disabled &&
-    isDeepStrictEqual([one.denied, one.commands, one.channels], [other.denied, other.commands, other.channels]) &&
+    isDeepStrictEqual(
+      [one.denied, one.commands, one.channels, one.selectors],
+      [other.denied, other.commands, other.channels, other.selectors],
+    ) &&
     covers(one, other) &&
     covers(other, one)
   );

@@ -89,4 +89,7 @@ export async function reportUsage(redis: RedisConnection, findings: Findings): P
   if (!(await redis.info('memory')).has('maxmemory_policy'))
     findings.warn(`${redis.name} does not show its maxmemory-policy: it may evict keys`);
   await reportSettings(redis, findings);
+  const users = await redis.ifAllowed((connection) => connection.acl('USERS'));
+  if (users?.some((name) => name !== 'default') === true)
+    findings.warn(`users are not imported: kvorum user load brings those of ${redis.name} along`);
 }

@@ -1,10 +1,5 @@
 import t from 'tap';
-import { DENIABLE } from '../../../../src/access/denied-commands.js';
-import type { User } from '../../../../src/access/users.js';
-import { applyRules } from '../../../../src/api/resp/acl-rules.js';
-import { COMMANDS } from '../../../../src/api/resp/commands/registry.js';
 import { assertDefined } from '../../../../src/base/assert.js';
-import { checkedUsers, savedUser } from '../../../../src/transfer/backup/format/access.js';
 import { openRespSession } from '../../../fixtures/resp-session.js';
 import { accessWith, tokenOf, USERS, userWith } from '../../../fixtures/users.js';
 import { connectTo, startVirtualRedis, type VirtualSocket } from '../../../fixtures/virtual-redis.js';
@@ -44,7 +39,9 @@ t.test('commands need a user with the role', async (t) => {
     ['MULTI', '+OK\r\n'],
     ['SET x 1', NO_KEY],
     ['EXEC', /^-EXECABORT/],
-    ['DBSIZE', denied("look at all keys, as the 'dbsize' command does")],
+    ['DBSIZE', denied("run the 'dbsize' command")],
+    ['SCAN 0', denied("run the 'scan' command")],
+    ['SCAN http', '-ERR invalid cursor\r\n'],
     ['CONFIG GET *', denied("run the 'config|get' command")],
     ['ACL LIST', denied("run the 'acl|list' command")],
     ['PUBLISH part-1 x', NO_CHANNEL],
@@ -56,7 +53,7 @@ t.test('commands need a user with the role', async (t) => {
     [`AUTH ${reading.text}`, '+OK\r\n'],
     ['GET x', '$-1\r\n'],
   ]);
-  t.equal(router.refused.get('forbidden'), 10);
+  t.equal(router.refused.get('forbidden'), 11);
   // Commands behind an AUTH wait for it.
   client.send(
     'RESET\r\nAUTH root "correct horse"\r\nACL WHOAMI\r\nHELLO 3 AUTH writer "correct horse"\r\nACL WHOAMI\r\n',
@@ -76,7 +73,7 @@ t.test('channels are as keys of no keyspace, and end with the right to them', as
     [`AUTH app ${text}`, '+OK\r\n'],
     ['SUBSCRIBE other', NO_CHANNEL],
     ['PSUBSCRIBE a*', NO_CHANNEL],
-    ['PUBLISH app-1 x', NO_CHANNEL],
+    ['PUBLISH app-1 x', "-NOPERM User app has no permissions to run the 'publish' command\r\n"],
     ['PSUBSCRIBE app-*', /psubscribe/],
   ]);
   access.follow({ users: [userWith('app', { role: 'read' })], tokens: [token], secret: null });
@@ -120,7 +117,7 @@ t.test('ACL without users', async (t) => {
   const { expect } = await openRespSession(t);
   await expect([
     ['ACL WHOAMI', '$7\r\ndefault\r\n'],
-    ['ACL LIST', /user default on nopass ~\* &\* \+@all\r/],
+    ['ACL LIST', /user default on nopass sanitize-payload ~\* &\* \+@all\r/],
     ['ACL USERS', '*1\r\n$7\r\ndefault\r\n'],
     ['ACL GETUSER nobody', '$-1\r\n'],
     ['ACL CAT', /^\*21\r\n\$8\r\nkeyspace/],
@@ -134,6 +131,7 @@ t.test('ACL without users', async (t) => {
     ['ACL DELUSER default', "-ERR The 'default' user cannot be removed\r\n"],
     ['ACL SETUSER', "-ERR wrong number of arguments for 'acl|setuser' command\r\n"],
     ['ACL SAVE', '+OK\r\n'],
+    ['ACL LOAD', /^-ERR This instance is not configured to use an ACL file.* kvorum user load/],
     ['AUTH default x', '+OK\r\n'],
     ['AUTH nobody x', /^-WRONGPASS/],
     ['ACL LOG', /^\*1\r\n\*20\r\n\$5\r\ncount\r\n:1\r\n\$6\r\nreason\r\n\$4\r\nauth\r\n/],
@@ -154,24 +152,7 @@ t.test('ACL without users', async (t) => {
   ]);
 });
 
-/** The rights after the rules, or the error. test/conformance/acl-rules.test.ts compares their meaning with Redis'. */
-function after(before: User | null, ...calls: readonly string[]): unknown {
-  let user = before;
-  for (const rules of calls) {
-    const change = applyRules(COMMANDS.acl, 'al', user, rules.split(' '));
-    if (typeof change === 'string') return change;
-    user = { ...change.user, password: null };
-  }
-  const {
-    disabled: _disabled,
-    name: _name,
-    password: _password,
-    ...rights
-  } = assertDefined(user, 'a rule was applied');
-  return rights;
-}
-
-t.test('the role backup gives no command on keys or channels, and only reset takes it away', async (t) => {
+t.test('the role backup gives no command on keys or channels', async (t) => {
   const archiver = userWith('archiver', { role: 'backup' });
   const { text, token } = tokenOf('archiver');
   const { expect } = await openRespSession(t, { access: accessWith({ users: [...USERS, archiver], tokens: [token] }) });
@@ -185,49 +166,6 @@ t.test('the role backup gives no command on keys or channels, and only reset tak
     'ACL SETUSER x',
   ];
   await expect([[`AUTH archiver ${text}`, '+OK\r\n'], ...refused.map((line) => [line, /^-NOPERM/] as const)]);
-  const edited = (...rules: string[]): unknown => applyRules(COMMANDS.acl, 'archiver', archiver, rules);
-  t.hasStrict(edited('off'), { user: { disabled: true, grants: [{ role: 'backup' }] } });
-  t.matchStrict(edited('-@all'), /has the role backup/);
-  t.strictSame(after(archiver, 'reset ~* &* +@all'), { grants: [{ role: 'admin' }] });
-  t.strictSame(savedUser(archiver).grants, [], 'a release that lacks the role restores no right');
-  t.strictSame(checkedUsers([savedUser(archiver)], []).users[0]?.grants, archiver.grants);
-});
-
-t.test('rules become roles where those say the same, or are refused', async (t) => {
-  t.strictSame(after(null, 'on >password1 ~* &* +@all'), { grants: [{ role: 'admin' }] });
-  t.strictSame(after(null, 'allkeys +@all -flushall'), {
-    grants: [{ role: 'admin' }],
-    channels: [],
-    denied: ['flushall'],
-  });
-  t.strictSame(after(null, '~* &* +@all -@dangerous'), { grants: [{ role: 'write' }], denied: [...DENIABLE] });
-  t.strictSame(after(null, '~a* &b* +@read', '~c* +ping'), {
-    grants: ['a', 'c'].map((prefix) => ({ role: 'read', prefix })),
-    commands: ['-@all', '+@read', '+ping'],
-    channels: ['b'],
-  });
-  for (const keys of ['~*', '~a*'])
-    t.hasStrict(after(null, `${keys} +@read +@write +@connection`), { grants: [{ role: 'write' }] }, keys);
-  const refused = ['+nope', '+select|0', '%R~x*', '~a?b*', '&a', '(~* +get)', 'nopass', '<password1', '#00', 'nope'];
-  for (const rules of [...refused, '>password1 >password2', '~a* +@all', '~a* +scan', '~* +config|set'])
-    t.matchStrict(after(null, rules), /^ERR Error in ACL SETUSER(?!.*password\d)/, rules);
-});
-
-t.test('a user with several roles keeps them under denials, and loses selectors by clearselectors', async (t) => {
-  const part = userWith('al', { role: 'write', keyspace: 'default', prefix: 'a' }, { role: 'read', keyspace: 'other' });
-  t.strictSame(after(part, '>password2 clearselectors -flushdb -keys +keys'), {
-    grants: part.grants,
-    denied: ['flushdb'],
-  });
-  for (const rule of ['~a*', '+flushdb', '-get', '&*']) t.matchStrict(after(part, rule), /differ by keyspace/, rule);
-  const writer = { role: 'write', prefix: 'a' } as const;
-  t.strictSame(after(userWith('al', writer, { role: 'read' }), 'clearselectors'), { grants: [writer] });
-});
-
-t.test('an administrator does not get ACL SETUSER back with another command', async (t) => {
-  const stored = { ...userWith('al', { role: 'admin' }), denied: ['flushall'] };
-  for (const rights of [after(stored, '+flushall'), after(null, '~* &* +@all -flushall -acl|setuser', '+@write')])
-    t.ok((rights as User).commands?.includes('-acl|setuser'));
 });
 
 t.test('rules hold in transactions and scripts, and a subscriber ends with its channels', async (t) => {
