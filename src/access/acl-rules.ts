@@ -146,7 +146,7 @@ class AccountEdit {
       return 'This names a secret that Kvorum has made, and the user does not have it: set a password with >';
     const others = passwords.filter((each) => this.#secrets.has(each)).length;
     if (found.length === 0 && others >= PASSWORDS_MAX) return `A user has at most ${PASSWORDS_MAX} passwords`;
-    const added = found[0] ?? (await this.#hasher.hash(secret, passwords, others === 0));
+    const added = found[0] ?? (await this.#hasher.hash(this.#before.user.name, secret, passwords, others === 0));
     this.#known.add(added);
     this.#secrets.add(added);
     this.#nopass = false;

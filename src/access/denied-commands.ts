@@ -19,9 +19,6 @@ export const CHANNELS = 'channels';
 
 export const FLUSHES: readonly string[] = ['flushall', 'flushdb'];
 
-/** The deniable commands that no key pattern limits. */
-export const ABOUT_ALL_KEYS: readonly string[] = [...FLUSHES, 'keys'];
-
 /** The commands that an administrator loses with any denial: they could lift the denial, or evict all keys by `maxmemory`. */
 export const OVERRIDING: readonly string[] = ['acl|deluser', 'acl|setuser', 'config|set'];
 

@@ -285,6 +285,13 @@ export class Rights {
     return this.#compiled.some((each) => each.isIn(keyspace) && each.stated.isRole !== true);
   }
 
+  /** True if a role, or a selector that names keyspaces, applies to the keyspace. Other rules confine a user to a database by SELECT. */
+  namesKeyspace(keyspace: string): boolean {
+    return this.#compiled.some(
+      (each) => each.isIn(keyspace) && (each.stated.isRole === true || each.stated.keyspaces !== undefined),
+    );
+  }
+
   /** True if INFO and MEMORY STATS tell the number of keys. A role with a prefix learns nothing about other keys. */
   countsKeys(keyspace: string): boolean {
     return this.readsAll(keyspace) || this.hasRulesIn(keyspace);

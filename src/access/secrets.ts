@@ -69,6 +69,8 @@ function inputOf(secret: Secret, isOfSha256: boolean): string | null {
  */
 export class PasswordHasher {
   readonly #derived = new Map<string, Buffer>();
+  /** The new salt of each user. A change that is made again after a conflict then finds its hashes ready. */
+  readonly #salts = new Map<string, string>();
   readonly #takesSha256: boolean;
   readonly #run: (task: () => Promise<Buffer>) => Promise<Buffer>;
 
@@ -99,11 +101,12 @@ export class PasswordHasher {
     return found;
   }
 
-  /** Hashes a new password of the user that has or had `others`. */
-  async hash(secret: Secret, others: readonly Password[], isOnly: boolean): Promise<Password> {
+  /** Hashes a new password of a user, who has or had `others`. */
+  async hash(user: string, secret: Secret, others: readonly Password[], isOnly: boolean): Promise<Password> {
     const isOfSha256 = this.#takesSha256 || !isOnly || 'sha256' in secret;
-    const { cost = COST, salt = randomBytes(SALT_BYTES).toString('base64') } =
-      others.find((each) => each.isOfSha256) ?? {};
+    const drawn = this.#salts.get(user) ?? randomBytes(SALT_BYTES).toString('base64');
+    this.#salts.set(user, drawn);
+    const { cost = COST, salt = drawn } = others.find((each) => each.isOfSha256) ?? {};
     const hash = await this.#derive(inputOf(secret, isOfSha256) ?? '', { cost, salt });
     return { cost, salt, hash: hash.toString('base64'), isOfSha256 };
   }

@@ -2,6 +2,7 @@ import { ADDRESS_MUTANTS } from './catalogue/addresses.js';
 import { FLOOR_MUTANTS } from './catalogue/floors.js';
 import { FOUNDING_MUTANTS } from './catalogue/founding.js';
 import { PRIVATE_STATE_MUTANTS } from './catalogue/private-state.js';
+import { RIGHTS_MUTANTS } from './catalogue/rights.js';
 import { REPAIR_MUTANTS } from './catalogue/repair.js';
 import type { Mutant } from './mutant.js';
 import { APPLICATION_MUTANTS } from './catalogue/applications.js';
@@ -75,6 +76,7 @@ export const MUTANTS: readonly Mutant[] = [
   ...PRIVATE_STATE_MUTANTS,
   ...DISK_MUTANTS,
   ...REPAIR_MUTANTS,
+  ...RIGHTS_MUTANTS,
   ...HOST_MUTANTS,
   ...FOUNDING_MUTANTS,
   ...ADDRESS_MUTANTS,

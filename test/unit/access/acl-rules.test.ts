@@ -111,6 +111,13 @@ t.test('passwords and tokens are one list of secrets', async (t) => {
   t.strictSame(checkedUsers([savedUser(again.user)], []).users, [again.user], 'a backup holds them');
 });
 
+t.test('a change that is made again after a conflict runs scrypt no more', async (t) => {
+  let runs = 0;
+  const counting = new PasswordHasher(true, (task) => (runs++, task()));
+  for (const name of ['al', 'bo', 'al', 'bo']) await applyRules(newAccount(name), ['>one'], counting);
+  t.equal(runs, 2);
+});
+
 t.test('no error shows a password', async (t) => {
   for (const line of [
     '<hunter2',

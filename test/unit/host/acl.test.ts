@@ -83,6 +83,16 @@ t.test('an HTTP route takes the commands and keys that it stands for', async (t)
   t.strictSame(await allowed('getter'), [1]);
   t.strictSame(await allowed('logger'), [0]);
   t.strictSame(await allowed('agent'), [6]);
+  const inDatabases = async (rules: string): Promise<number[]> => {
+    await admin(`ACL SETUSER getter ${rules}`);
+    return [
+      await http('getter', 'GET', '/keyspaces/default.1/kv/cart:1'),
+      await http('getter', 'GET', '/keyspaces/default.2/kv/cart:1'),
+    ];
+  };
+  t.strictSame(await inDatabases('-select'), [403, 403]);
+  t.strictSame(await inDatabases('+select|1'), [404, 403]);
+  t.strictSame(await inDatabases('-select keyspace=default.2'), [403, 404]);
 });
 
 t.test('a load is all or nothing, and opens the cluster to nobody', async (t) => {
@@ -108,7 +118,7 @@ t.test('a load is all or nothing, and opens the cluster to nobody', async (t) =>
     ],
     skipped: ['default'],
   });
-  t.equal(await (await login('moved', 'from redis'))?.ask('GET', 'éa'), '$-1\r\n');
+  t.equal(await (await login('moved', 'from redis'))?.ask('GET', Buffer.from('éa')), '$-1\r\n');
   t.strictSame([await login('default', 'x'), await login('getter', 'x')], [null, null]);
 });
 

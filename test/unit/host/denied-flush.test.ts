@@ -12,7 +12,8 @@ const KEYSPACES = {
 };
 const LIBRARY = "#!lua name=lib\nredis.register_function('wipe', function() return redis.call('FLUSHALL') end)";
 const SCRIPT = ['EVAL', "return redis.call('FLUSHDB')", '0'];
-const REFUSED_IN_SCRIPT = /^-ERR ACL failure in script: User has no permissions to run the 'flush(db|all)' command/;
+const REFUSED_IN_SCRIPT =
+  /^-ERR ACL failure in script: User (app|ops) has no permissions to run the 'flush(db|all)' command/;
 
 t.test('flushes', async (t) => {
   const lines: Record<string, unknown>[] = [];
@@ -83,8 +84,13 @@ t.test('flushes', async (t) => {
   await setUser('root', '~* +@all');
   await ask('n3', ['AUTH', 'root', PASSWORD]);
   t.matchStrict(await setUser('root', '-flushdb'), /^-ERR No user with the role admin/);
-  t.equal(await setUser('app', '~* &* +@all -@dangerous'), '+OK\r\n');
-  t.equal(await setUser('ops', '~* &* +@all -flushall -flushdb'), '+OK\r\n');
+  for (const [name, role, denied] of [
+    ['app', 'write', 'dangerous'],
+    ['ops', 'admin', 'flush'],
+  ]) {
+    t.equal(await http('root', 'POST', '/admin/users', { name, role, password: PASSWORD }), 201);
+    t.equal(await http('root', 'PUT', `/admin/users/${name}/denied/${denied}`), 200);
+  }
 
   for (const user of ['app', 'ops']) {
     await t.test(`${user} cannot empty a keyspace`, async (t) => {
@@ -121,12 +127,29 @@ t.test('flushes', async (t) => {
     });
   }
 
-  await t.test('HTTP takes a whole role, and so does a further grant', async (t) => {
-    t.equal(await setUser('cautious', '~* +@read +@write -del'), '+OK\r\n');
-    t.strictSame([await http('cautious', 'GET', '/kv/none'), await http('cautious', 'DELETE', '/kv/none')], [404, 403]);
-    t.equal(await http('root', 'POST', '/admin/users/cautious/grants', { role: 'write' }), 400);
-    t.equal(await setUser('cautious', '-get'), '+OK\r\n');
-    t.equal(await http('cautious', 'GET', '/kv/none'), 403);
+  await t.test('a rule takes away only its command', async (t) => {
+    t.equal(await setUser('cautious', '~* +@all -del -flushdb'), '+OK\r\n');
+    const statuses = async (): Promise<number[]> => [
+      await http('cautious', 'GET', '/kv/none'),
+      await http('cautious', 'DELETE', '/kv/none'),
+      await http('cautious', 'GET', '/admin/users'),
+    ];
+    t.strictSame(await statuses(), [404, 403, 403]);
+    t.matchStrict(await nodes.pipeline('n2', ['AUTH', 'cautious', PASSWORD], ['CONFIG', 'SET', 'hz', '10']), [
+      /^\+OK/,
+      /^\+OK/,
+    ]);
+    t.equal(await http('root', 'POST', '/admin/users/cautious/grants', { role: 'write', prefix: 'no' }), 200);
+    t.strictSame(await statuses(), [404, 404, 403]);
+    const denial = (method: string): Promise<number> => http('root', method, '/admin/users/cautious/denied/flushdb');
+    t.strictSame([await denial('DELETE'), await denial('PUT'), await denial('DELETE')], [400, 200, 200]);
+    t.matchStrict(await ask('n2', 'FLUSHDB'), /^-NOPERM/, 'a lifted denial gives nothing that the rules lack');
+    t.equal(await setUser('cautious', '+flushdb|http'), '+OK\r\n');
+    t.matchStrict(
+      await ask('n2', 'FLUSHDB http'),
+      /^-ERR syntax error/,
+      'the argument that stands for HTTP flushes nothing',
+    );
   });
 
   await t.test('a denial outlasts other changes and a restart, until it is lifted', async (t) => {

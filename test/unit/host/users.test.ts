@@ -89,7 +89,11 @@ t.test('CLIENT PAUSE refuses HTTP writes at another replica, and a new password 
   t.equal(await redis.ask('ACL', 'SETUSER', 'bob', 'resetpass', '>another one'), '+OK\r\n');
   t.matchStrict(await watch.text(), /forbidden/);
   t.equal(await redis.ask('ACL', 'SETUSER', 'admin', `>${PASSWORD}`), '+OK\r\n', 'the same password closes nothing');
-  t.equal(await redis.ask('ACL', 'SETUSER', 'admin', '>another one'), '+OK\r\n', 'its own connection gets the reply');
+  t.equal(
+    await redis.ask('ACL', 'SETUSER', 'admin', 'resetpass', '>another one'),
+    '+OK\r\n',
+    'its own connection gets the reply',
+  );
   t.equal(await redis.untilClosed(), '');
 });
 
@@ -233,7 +237,7 @@ t.test('what was answered holds at every replica, whichever was asked', async (t
   for (const [at, client] of redis.entries()) {
     t.equal(await client.ask('ACL', 'SETUSER', 'bob', 'on', `>${PASSWORD}`, '~*', '+@read'), '+OK\r\n');
     t.strictSame(await statuses('GET /kv/k', basic('bob')), [404, 404, 404], `n${at + 1}: a new user`);
-    t.equal(await client.ask('ACL', 'SETUSER', 'bob', '>another one'), '+OK\r\n');
+    t.equal(await client.ask('ACL', 'SETUSER', 'bob', `<${PASSWORD}`, '>another one'), '+OK\r\n');
     t.strictSame(await statuses('GET /kv/k', basic('bob')), [401, 401, 401], `n${at + 1}: another password`);
     t.equal(await client.ask('ACL', 'DELUSER', 'bob'), ':1\r\n');
     t.strictSame(

@@ -9,6 +9,7 @@ import { performance } from '../../../base/timers.js';
 import type { KeyString } from '../../../kv/types.js';
 import type { Keyspace } from '../../../replica/router.js';
 import type { ServerContext } from '../context.js';
+import { databaseOf } from '../../databases.js';
 import { tooMuch } from '../../quota.js';
 import { Exchange } from '../exchange.js';
 import { PeerMessage } from '../peers/peer-requests.js';
@@ -172,13 +173,22 @@ const PERMISSIONS = { read: READ, write: WRITE, both: READ_WRITE } as const;
 
 /** The error if the client may not run the commands that its request stands for; otherwise null. */
 export function refusalOfUse(
-  { principal }: Pick<Exchange, 'principal'>,
+  { principal, router }: Pick<Exchange, 'principal' | 'router'>,
   keyspace: Keyspace,
   used: Used,
 ): KvorumError | null {
   if (principal.unlimited) return null;
   const { access, call, commands, keys } = used;
-  const { name } = used.keyspace ?? keyspace;
+  const target = used.keyspace ?? keyspace;
+  const { name } = target;
+  if (target !== router.defaultKeyspace && !principal.rights.namesKeyspace(name)) {
+    const select = { name: 'select', firstArgument: String(databaseOf(router, target) ?? name) };
+    if (principal.rights.denialOf(name, select) !== null)
+      return new KvorumError(
+        'forbidden',
+        `This takes a role in keyspace ${name}, or ACL rules that allow SELECT of it`,
+      );
+  }
   const role = access === 'read' ? 'read' : 'write';
   if (principal.entitlement.partialRoles.includes(role))
     return new KvorumError('forbidden', `This takes the whole role ${role}, of which the user's ACL rules deny a part`);

@@ -1,7 +1,8 @@
 import { lineError } from '../../../access/acl-file.js';
 import { applyRules, type Account } from '../../../access/acl-rules.js';
-import { withRules } from '../../../access/command-rules.js';
-import { ABOUT_ALL_KEYS, withDenied } from '../../../access/denied-commands.js';
+import { selectorsOf } from '../../../access/role-selectors.js';
+import { allows, withRules } from '../../../access/command-rules.js';
+import { withDenied } from '../../../access/denied-commands.js';
 import { isAdmin, sameGrant, type Grant } from '../../../access/grants.js';
 import { checkedPassword, hashToken, mintSecret, mintToken, PasswordHasher } from '../../../access/secrets.js';
 import { ACL_LEVEL } from '../../../kv/feature-level.js';
@@ -64,7 +65,7 @@ export class UserControl implements Control {
   async create(name: string, password: string | null, grants: readonly Grant[]): Promise<void> {
     checkedUserName(name);
     const passwords =
-      password === null ? [] : [await (await this.#hasher()).hash({ text: checkedPassword(password) }, [], true)];
+      password === null ? [] : [await (await this.#hasher()).hash(name, { text: checkedPassword(password) }, [], true)];
     await this.#change(({ users }) => {
       if (users.some((user) => user.name === name)) throw new KvorumError('user_exists', `User ${name} already exists`);
       if (users.length >= USERS_MAX) throw new KvorumError('bad_request', `There are ${USERS_MAX} users already`);
@@ -131,7 +132,7 @@ export class UserControl implements Control {
       const { nopass: _nopass, ...user } = users.find((each) => each.name === name) ?? unknown(name);
       // The same password keeps its hash, so that setting it again closes no connection.
       const [kept] = await hasher.matching(secret, passwordsOf(user));
-      return { put: [withPasswords(user, [kept ?? (await hasher.hash(secret, [], true))])] };
+      return { put: [withPasswords(user, [kept ?? (await hasher.hash(name, secret, [], true))])] };
     });
   }
 
@@ -220,13 +221,17 @@ export class UserControl implements Control {
     await this.#replace(name, (user) => {
       const rules = user.commands && withRules(user.commands, ...commands.map((command) => `+${command}`));
       const denied = user.denied?.filter((each) => !commands.includes(each)) ?? [];
-      // The commands about all keys would reach beyond the patterns of a selector, so they come only with all keys.
-      const selectors = user.selectors?.map((selector, at) => {
-        const added =
-          at > 0 ? [] : commands.filter((each) => selector.keys.includes('~*') || !ABOUT_ALL_KEYS.includes(each));
-        return { ...selector, commands: withRules(selector.commands, ...added.map((each) => `+${each}`)) };
-      });
-      return withDenied({ ...user, ...(rules && { commands: rules }), ...(selectors && { selectors }) }, denied);
+      const lifted = withDenied({ ...user, ...(rules && { commands: rules }) }, denied);
+      const isRuledOut =
+        user.selectors !== undefined &&
+        denied.length === (user.denied?.length ?? 0) &&
+        !commands.some((each) => selectorsOf(lifted).some((selector) => allows(selector.commands, each)));
+      if (isRuledOut)
+        throw new KvorumError(
+          'bad_request',
+          `${name} has no such denial, but its ACL rules lack the command: add it with ACL SETUSER`,
+        );
+      return lifted;
     });
   }
 
