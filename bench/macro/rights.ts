@@ -16,7 +16,7 @@ import { CPU, cpuCell, marksCell, ratioCell } from './series.js';
 checkUsage(`[--build <directory of another build>] ${ROUND_OPTIONS}`);
 
 const PASSWORD = 'of the benchmark';
-const PATTERNS = [...Array.from({ length: 9 }, (_, at) => `~service${at}:*`), '~KEYPREFIX*'];
+const PATTERNS = [...Array.from({ length: 9 }, (_, at) => `~service${at}:*`), '~key:*'];
 const LINES = { all: '~* &* +@all', keys: '~* +@all', patterns: `${PATTERNS.join(' ')} +@all -@dangerous` };
 const SHAPE = SHAPES[2];
 const TOPOLOGY = JSON.stringify({

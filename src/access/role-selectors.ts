@@ -77,7 +77,7 @@ function roleSelectors(user: UserRights): readonly Selector[] {
   const all = keyGrants(user.grants);
   if (isAdmin(all)) return [selectorOf(user, 'admin', [{ role: 'admin' }])];
   if (all.length === 0) return user.selectors === undefined ? [selectorOf(user, 'none', [])] : [];
-  return [...new Set(all.map(({ keyspace }) => keyspace).sort())].flatMap((keyspace) => {
+  return [...new Set(all.map(({ keyspace }) => keyspace))].flatMap((keyspace) => {
     const here = grantsIn(all, keyspace ?? '');
     const writing = here.filter(({ role }) => role === 'write');
     const readsMore = writing.length < here.length && writing.every(({ prefix }) => prefix !== undefined);

@@ -161,7 +161,7 @@ const ROUTES: readonly (readonly [string, string, unknown?])[] = [
   ['POST', `/kv/${A}none/persist`, {}],
   ['POST', `/kv/${A}1/cas`, { expected: 'no', value: '1' }],
   ['POST', '/kv/mget', { keys: ['{a}1', '{b}1'] }],
-  ['POST', '/txn', { then: [{ op: 'get', key: '{a}1' }] }],
+  ['POST', '/txn', JSON.parse('{"then":[{"op":"get","key":"{a}1"}]}')],
   ['POST', '/commands', { command: ['SORT', '{a}none'] }],
   ['POST', '/commands', { command: ['HGETALL', '{a}none'] }],
   ['POST', '/admin/functions', { code_base64: [] }],

@@ -122,10 +122,8 @@ export function route<const F extends Fields = Fields>(
   path: string,
   { operation, perKeyspace, bodyBytes = 'small', ...declared }: Declaration<F>,
 ): RouteSpec {
-  const { bodyIs, conditional, description, handle, id, needs, open, response, summary, tag } = declared;
+  const { bodyIs, conditional, description, handle, id, needs, open, response, summary, tag, uses } = declared;
   const engineNeed = engineNeedOf(declared);
-  const uses =
-    needs === 'read' || needs === 'write' ? assertDefined(declared.uses, `${id} states what it stands for`) : null;
   const { isAudited = (needs === 'admin' || needs === 'backup') && method !== 'GET' } = declared;
   const fields: readonly (readonly [string, Described | Field<unknown>])[] = Object.entries(declared.fields ?? {});
   const isFirst = (field: Described): boolean => field.path !== undefined && open === undefined;
@@ -177,14 +175,15 @@ export function route<const F extends Fields = Fields>(
       if (exchange.audited !== null) exchange.audited.details = detailsOf(exchange.query, body, described);
       if (engineNeed !== undefined) refuseItemFields(exchange, body, keyspace, expires);
       for (const [name, read] of others) values[name] = read(exchange, body, keyspace);
-      if (uses !== null) {
-        const used = (): readonly Used[] => [uses(values as ValuesOf<F>)].flat();
+      if (needs === 'read' || needs === 'write') {
+        const used = (): readonly Used[] =>
+          [assertDefined(uses, 'the route states its use')(values as ValuesOf<F>)].flat();
         exchange.checkRights = () => {
           if (exchange.principal.unlimited) return;
           for (const each of used()) checkUse(exchange, keyspace, each);
         };
         exchange.checkRights();
-        exchange.checkPause(needs === 'read' ? needs : 'write', () => used().some(({ access }) => access !== 'read'));
+        exchange.checkPause(needs, () => used().some(({ access }) => access !== 'read'));
         noteUses(exchange, keyspace, used(), changes);
       }
       const run = (): void => handle(exchange, values as ValuesOf<F>, keyspace);

@@ -17,6 +17,20 @@ function mutant(
 
 /** Bugs by which a user gets more than its rules give, or keeps a secret that was removed. */
 export const RIGHTS_MUTANTS: readonly Mutant[] = [
+  {
+    name: 'forwarded-script-is-unrestricted',
+    title: "a forwarded script loses its caller's rules",
+    rule: 'none',
+    mixed: true,
+    by: ['rights-travel'],
+    edits: [
+      {
+        file: 'src/kv/script-caller.js',
+        find: 'const caller = { database, rights };',
+        replace: 'const caller = { database, rights: null };',
+      },
+    ],
+  },
   mutant(
     'script-uses-any-key',
     'the data commands of a script are not checked',

@@ -4,6 +4,7 @@ import type { AccessControl } from '../../../access/access-control.js';
 import { Principal } from '../../../access/principal.js';
 import { READS_ALL_KEYS, type AccessRequest, type RangeUse } from '../../../access/rights.js';
 import { OVER_HTTP, READ, READ_WRITE, WRITE } from '../../../access/selectors.js';
+import { parseDatabaseName } from '../../../base/databases.js';
 import { KvorumError, toKvorumError } from '../../../base/errors/error.js';
 import { performance } from '../../../base/timers.js';
 import type { KeyString } from '../../../kv/types.js';
@@ -182,7 +183,10 @@ export function refusalOfUse(
   const target = used.keyspace ?? keyspace;
   const { name } = target;
   if (target !== router.defaultKeyspace && !principal.rights.namesKeyspace(name)) {
-    const select = { name: 'select', firstArgument: String(databaseOf(router, target) ?? name) };
+    const select = {
+      name: 'select',
+      firstArgument: String(parseDatabaseName(name)?.database ?? databaseOf(router, target) ?? name),
+    };
     if (principal.rights.denialOf(name, select) !== null)
       return new KvorumError(
         'forbidden',

@@ -9,6 +9,7 @@ import { Violation, type SimProcess } from '../../world/types.js';
 import { partsOf, type Words } from '../collection-calls.js';
 import type { ClientParts } from './client.js';
 import { pipe, SimSocket } from './redis-socket.js';
+import type { Principal } from '../../../../access/principal.js';
 import type { Keyspace } from '../../../../replica/router.js';
 
 const CONNECT_MS = 300;
@@ -80,6 +81,7 @@ export class RedisConnection {
   #isEnded = false;
   /** The server's side of the connection, until it has answered SELECT. */
   #selecting: { readonly keyspace: Keyspace } | undefined;
+  #accepted: { principal: Principal } | undefined;
 
   /** Connects and selects the keyspace. Rejects with `cannot_connect`. */
   static async open(parts: ClientParts, at: SimProcess, keyspace = MIXED_KEYSPACE): Promise<RedisConnection> {
@@ -107,12 +109,17 @@ export class RedisConnection {
       });
       this.#onServer((socket) => {
         this.served?.redis.accept(socket);
-        this.#selecting = [...(this.served?.redis.clients() ?? [])].at(-1);
+        this.#selecting = this.#accepted = [...(this.served?.redis.clients() ?? [])].at(-1);
       });
       early.forEach(there);
       return true;
     };
     this.#stop = cluster.clientNetwork.send(at, accept, () => this.#reset());
+  }
+
+  /** Gives the connection the rights of a user. A login would take real time, for scrypt. */
+  actAs(principal: Principal): void {
+    if (this.#accepted !== undefined) this.#accepted.principal = principal;
   }
 
   /** Sends a pipeline. After the timeout the client leaves, and the missing replies are `UNKNOWN`. */
