@@ -3,10 +3,10 @@
 import { Buffer, isUtf8 } from 'node:buffer';
 import { createHash } from 'node:crypto';
 import { KvorumError } from '../base/errors/error.js';
-import { isAbout } from './command-rules.js';
-import { withDenied } from './denied-commands.js';
+import { isAllowedAtAll } from './command-rules.js';
+import { OVERRIDING, withDenied } from './denied-commands.js';
 import { isBackupGrant } from './grants.js';
-import { deniedCommands, selectorsOf, undeniedSelectors, type UserRights } from './role-selectors.js';
+import { deniedCommands, selectorsOf, type UserRights } from './role-selectors.js';
 import { hashToken, PASSWORD_BYTES_MAX, tokenId, type Password, type PasswordHasher } from './secrets.js';
 import { describeSelectors, isRemoval, NOTHING, withRule, type Selector } from './selectors.js';
 import { passwordsOf, withPasswords, type Token, type User } from './users.js';
@@ -98,6 +98,8 @@ class AccountEdit {
   #isOff: boolean;
   #nopass: boolean;
   #rights: UserRights;
+  /** The rules about selectors that follow `#rights`, and the selectors that they give. */
+  #edit: { readonly rules: string[]; selectors: readonly Selector[] } | null = null;
 
   constructor(before: Account, hasher: PasswordHasher) {
     const { disabled, hashes: _hashes, name: _name, nopass, password: _password, ...rights } = before.user;
@@ -118,7 +120,8 @@ class AccountEdit {
     else if (word === 'nopass' || word === 'resetpass' || word === 'reset') {
       this.#secrets.clear();
       this.#nopass = word === 'nopass';
-      if (word === 'reset') [this.#isOff, this.#rights] = [true, { grants: [], selectors: [NOTHING] }];
+      if (word === 'reset')
+        [this.#isOff, this.#rights, this.#edit] = [true, { grants: [], selectors: [NOTHING] }, null];
     } else if (word !== '' && word !== 'sanitize-payload' && word !== 'skip-sanitize-payload')
       return this.#applyToSelectors(rule);
     return null;
@@ -158,26 +161,37 @@ class AccountEdit {
     // No rule stands for the role backup, so rules that restate the user's rights would hide that the role stays.
     if (grants.some(isBackupGrant))
       return 'The user has the role backup: use kvorum user grant and revoke, or reset first';
-    // Denials outlast other rules, and so hold for later grants. A rule that lifts one makes rules of them all.
-    const denied = deniedCommands(this.#rights);
-    const isAdding = (word: string): boolean =>
-      word === 'allcommands' ||
-      (word.startsWith('+') && denied.some((name) => isAbout(word.replace(/\|.*/, ''), name)));
-    const lifts = rule.toLowerCase().split(/[() ]/).some(isAdding) || this.#rights.commands !== undefined;
-    const selectors = edited(lifts ? selectorsOf(this.#rights) : undeniedSelectors(this.#rights), rule);
+    const edit = (this.#edit ??= { rules: [], selectors: selectorsOf(this.#rights) });
+    const selectors = edited(edit.selectors, rule);
     if (typeof selectors === 'string') return selectors;
-    const kept = lifts ? [] : (this.#rights.denied ?? []).filter((name) => denied.includes(name));
-    this.#rights = withDenied<UserRights>({ grants: [], selectors }, kept);
+    edit.rules.push(rule);
+    edit.selectors = selectors;
     return null;
   }
 
+  /** A denial that no rule has lifted stays apart from the selectors, so that it holds for later grants too. */
+  #editedRights(): UserRights {
+    if (this.#edit === null) return this.#rights;
+    const { rules, selectors } = this.#edit;
+    const { denied = [] } = this.#rights;
+    const isLifted = (name: string): boolean => selectors.some(({ commands }) => isAllowedAtAll(commands, name));
+    const kept = OVERRIDING.some(isLifted)
+      ? []
+      : deniedCommands(this.#rights).filter((name) => denied.includes(name) && !isLifted(name));
+    if (kept.length === 0) return { grants: [], selectors };
+    const undenied = selectorsOf({ ...this.#rights, denied: denied.filter((name) => !kept.includes(name)) });
+    const again = rules.reduce((each, rule) => edited(each, rule) as readonly Selector[], undenied);
+    return withDenied<UserRights>({ grants: [], selectors: again }, kept);
+  }
+
   result(): Account {
-    const { selectors = [] } = this.#rights;
+    const rights = this.#editedRights();
+    const { selectors = [] } = rights;
     if (selectors.length > SELECTORS_MAX || JSON.stringify(selectors).length > SELECTOR_BYTES_MAX)
       throw refusal(`A user has at most ${SELECTORS_MAX} selectors, with ${SELECTOR_BYTES_MAX} bytes of rules`);
     const secrets = [...this.#secrets];
     const user: User = {
-      ...this.#rights,
+      ...rights,
       name: this.#before.user.name,
       password: null,
       ...(this.#isOff && { disabled: true }),

@@ -21,6 +21,11 @@ export function firstArgumentsOf(rules: readonly string[], command: string): rea
   return later.flatMap((rule) => (rule.startsWith(start) ? rule.slice(start.length) : []));
 }
 
+/** True if the rules allow the command with any first argument, or with some. */
+export function isAllowedAtAll(rules: readonly string[], command: string): boolean {
+  return allows(rules, command) || firstArgumentsOf(rules, command).length > 0;
+}
+
 /** Appends rules. Each drops the earlier ones with its name or with a subcommand of that name, as in Redis' listing. */
 export function withRules(rules: readonly string[], ...added: readonly string[]): readonly string[] {
   const isReplaced = (earlier: string, name: string): boolean =>
@@ -28,9 +33,9 @@ export function withRules(rules: readonly string[], ...added: readonly string[])
   return added.reduce((before, rule) => [...before.filter((each) => !isReplaced(each, rule.slice(1))), rule], rules);
 }
 
-/** Appends a denial for each of the commands that the rules allow, with any first argument or with some. */
+/** Appends a denial for each of the commands that the rules allow. */
 export function without(rules: readonly string[], commands: readonly string[]): readonly string[] {
-  const allowed = commands.filter((name) => allows(rules, name) || firstArgumentsOf(rules, name).length > 0);
+  const allowed = commands.filter((name) => isAllowedAtAll(rules, name));
   return withRules(rules, ...allowed.map((name) => `-${name}`));
 }
 

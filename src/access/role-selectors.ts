@@ -89,7 +89,7 @@ function roleSelectors(user: UserRights): readonly Selector[] {
 }
 
 /** The user's own selectors and those of its grants, before its denials. The first one is the root selector. */
-export function undeniedSelectors(user: UserRights): readonly Selector[] {
+function undeniedSelectors(user: UserRights): readonly Selector[] {
   return [...(user.selectors ?? []), ...roleSelectors(user)];
 }
 

@@ -81,6 +81,15 @@ export const USERS_MAX = 10_000;
 export const TOKENS_MAX = 10_000;
 const USER_NAME = /^[A-Za-z0-9._@-]{1,64}$/;
 
+/** Redis takes any name without white space. A name outside ASCII would be stored under a key that another one may have. */
+export function checkAclName(name: string): void {
+  if (!/^[!-}][!-~]{0,63}$/.test(name))
+    throw new KvorumError(
+      'bad_request',
+      'The name of a user has 1 to 64 printable ASCII characters, without a space or a leading ~',
+    );
+}
+
 export function checkedUserName(name: unknown): string {
   if (typeof name === 'string' && USER_NAME.test(name)) return name;
   throw new KvorumError('bad_request', 'The name of a user has 1 to 64 characters A-Z a-z 0-9 . _ @ -');

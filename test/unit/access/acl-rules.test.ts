@@ -67,6 +67,9 @@ t.test('a denial outlasts other rules, and a rule that lifts it gives nothing el
   t.strictSame((await after(account, '-del')).user.denied, ['flushall', 'keys']);
   t.strictSame(allowed(await after(account, '-del'), ...calls), []);
   t.strictSame(allowed(await after(account, '+flushall'), ...calls), ['a flushall']);
+  t.strictSame((await after(account, '+flushall')).user.denied, ['keys']);
+  t.strictSame((await after(account, '(~a* +@all -@dangerous)')).user.denied, ['flushall', 'keys']);
+  t.strictSame(allowed(await after(account, '+flushall', '+keys'), ...calls), ['a flushall', 'a keys']);
   t.strictSame(allowed(await after(account, '+@all'), ...calls), calls);
 });
 
@@ -77,6 +80,13 @@ t.test('only reset takes the role backup away', async (t) => {
   t.equal(entitlementOf((await after(archiver, 'reset ~* &* +@all')).user).backsUp, false);
   t.strictSame(savedUser(archiver.user).grants, [], 'a release that lacks the role restores no right');
   t.strictSame(checkedUsers([savedUser(archiver.user)], []).users, [archiver.user]);
+});
+
+t.test('a backup holds users of any name', async (t) => {
+  for (const name of ['app:worker', 'a b', 'müller']) {
+    const saved = { users: [newAccount(name).user], tokens: [tokenOf(name).token] };
+    t.strictSame(checkedUsers(saved.users.map(savedUser), saved.tokens), saved);
+  }
 });
 
 t.test('passwords and tokens are one list of secrets', async (t) => {

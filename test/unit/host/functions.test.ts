@@ -221,8 +221,8 @@ t.test('only a grant for all keyspaces covers libraries, and a call needs the ri
     if (user === 'writer') continue;
     t.matchStrict(await nodes.pipeline('n1', ['MULTI'], ['FUNCTION', 'FLUSH'], ['EXEC']), [
       exactly(OK),
-      /QUEUED/,
-      /^\*1\r\n-NOPERM/,
+      /^-NOPERM/,
+      /^-EXECABORT/,
     ]);
   }
   t.strictSame(permitted, {

@@ -7,6 +7,7 @@ import { isAdmin, sameGrant, type Grant } from '../../../access/grants.js';
 import { checkedPassword, hashToken, mintSecret, mintToken, PasswordHasher } from '../../../access/secrets.js';
 import { ACL_LEVEL } from '../../../kv/feature-level.js';
 import {
+  checkAclName,
   checkedUserName,
   managesUsers,
   needsAclLevel,
@@ -156,7 +157,7 @@ export class UserControl implements Control {
         const user = byName.get(name);
         const before = user === undefined ? null : { user, tokens: tokens.filter((token) => token.user === name) };
         try {
-          if (before === null) checkedUserName(name);
+          if (before === null) checkAclName(name);
           const after = await applyRules(before ?? unstored, rules, hasher);
           check(after);
           byName.set(name, after.user);

@@ -4,7 +4,7 @@ import { CHANNELS, DENIABLE, withDenied } from '../../../access/denied-commands.
 import { isClusterWide, USER_ROLES, type Grant } from '../../../access/grants.js';
 import type { PasswordHash } from '../../../access/secrets.js';
 import { areSelectors } from '../../../access/selectors.js';
-import { checkedUserName, hasRules, type Token, type User } from '../../../access/users.js';
+import { hasRules, type Token, type User } from '../../../access/users.js';
 import { KvorumError } from '../../../base/errors/error.js';
 
 /** Users and tokens as a backup holds them: with the hashes of their secrets, never the secrets. */
@@ -67,6 +67,12 @@ export function savedUser(user: User): User {
   return denied === undefined && !hasRules(user) ? user : saved;
 }
 
+/** ACL SETUSER of release 0.10 has stored users of any name. */
+function checkedName(value: unknown): string {
+  need(isText(value), 'name of a user');
+  return value;
+}
+
 function checkedUser(value: unknown): User {
   const members = membersOf('user', value);
   const {
@@ -79,7 +85,7 @@ function checkedUser(value: unknown): User {
     restricted = members,
     ruled = restricted,
   } = members;
-  const name = checkedUserName(given);
+  const name = checkedName(given);
   const { channels, commands: rules, denied = [], grants } = membersOf(`restrictions of user ${name}`, ruled);
   need(rules === undefined || (Array.isArray(rules) && rules.every(isCommandRule)), `ACL rule of user ${name}`);
   need(channels === undefined || (Array.isArray(channels) && channels.every(isText)), `channel of user ${name}`);
@@ -131,5 +137,5 @@ function checkedToken(value: unknown): Token {
   need(typeof id === 'string' && /^[A-Za-z0-9]{8}$/.test(id), 'id of a token');
   need(isBase64(hash, HASH_BYTES) && isTime(createdMs) && (expiresAtMs === null || isTime(expiresAtMs)), `token ${id}`);
   need(isTextOrAbsent(label) && (label?.length ?? 0) <= LABEL_CHARS_MAX, `label of token ${id}`);
-  return { id, user: checkedUserName(user), hash, createdMs, expiresAtMs, ...(label !== undefined && { label }) };
+  return { id, user: checkedName(user), hash, createdMs, expiresAtMs, ...(label !== undefined && { label }) };
 }
