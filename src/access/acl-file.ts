@@ -27,6 +27,7 @@ export function parseAclLines(lines: readonly string[]): readonly AclLine[] {
     if (misreading !== null) throw lineError(number, `The line ${misreading}`);
     if (keyword.toLowerCase() !== 'user' || name === undefined)
       throw lineError(number, 'A line begins with the word user and a name');
+    if (rules.includes('#')) throw lineError(number, 'A comment takes a line of its own');
     if (names.has(name)) throw lineError(number, 'An earlier line has the same user');
     names.add(name);
     return { number, name, rules: rules.map((rule) => Buffer.from(rule).toString('latin1')) };

@@ -130,7 +130,7 @@ function withChannel(selector: Selector, pattern: string): Selector {
 
 function withKeys(selector: Selector, { pattern, permissions }: KeyPattern): Selector {
   const { keys } = selector;
-  const at = keys.findIndex((rule) => rule.slice(rule.indexOf('~') + 1) === pattern);
+  const at = Math.max(...['', '%R', '%W', '%RW'].map((sign) => keys.indexOf(`${sign}~${pattern}`)));
   const joined = permissions | (keyPatternOf(keys[at] ?? '')?.permissions ?? 0);
   // Only the rule `~*` itself forbids further patterns.
   const both = pattern === '*' ? '%RW' : '';

@@ -170,6 +170,9 @@ const REDIS_SILENCE_MS = 10_000;
 
 async function linesOf(source: string, login: RedisLoginFiles): Promise<readonly string[]> {
   if (!/^rediss?:\/\//i.test(source)) {
+    // The error of a missing file would show the password of a mistyped address.
+    if (/:\/\/|:.*@/.test(source))
+      throw new KvorumError('usage', 'An address begins with redis:// or rediss://, also that of Valkey');
     const bytes = await readFile(source).catch((error: unknown) => {
       throw new KvorumError('usage', `${source} cannot be read: ${toKvorumError(error).message}`);
     });

@@ -58,7 +58,7 @@ export const RIGHTS_MUTANTS: readonly Mutant[] = [
   mutant(
     'removed-password-stays-connected',
     'the connections of a removed password stay open',
-    'unit/host/acl',
+    'unit/access/access-control',
     'access/access-control',
     '!logins.has(hash)',
     'false',

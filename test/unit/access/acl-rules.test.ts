@@ -176,6 +176,7 @@ t.test('an ACL file has one user in each line', async (t) => {
     () => parseAclLines(['user al', 'requirepass hunter2']),
     /^Line 2: A line begins with the word user and a name$/,
   );
+  t.throws(() => parseAclLines(['user al on # why']), /^Line 1: A comment takes/);
   t.throws(() => parseAclLines(['user al', 'user al']), /^Line 2: An earlier line/);
   t.throws(() => parseAclLines(['user al >\ufffd']), /^Line 1: The line is not UTF-8/);
 });
