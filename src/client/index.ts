@@ -78,7 +78,7 @@ export type {
   RecoverOptions,
 } from './placement.js';
 export type { CertificateView, Health, KeyspaceStatus, KeyspaceView, LinkStatus, Status } from './status.js';
-export type { NewUser, TokenCreated, TokenView, UserCreated, UserGrant, UserView } from './users.js';
+export type { NewUser, TokenCreated, TokenView, UserCreated, UserGrant, UsersLoaded, UserView } from './users.js';
 export { ERRORS, type ErrorCode, type ErrorSpec, type RetryHint } from '../base/errors/catalogue.js';
 export { KvorumError, isKvorumError } from '../base/errors/error.js';
 export { VERSION } from '../version.js';

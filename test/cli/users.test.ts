@@ -59,6 +59,29 @@ t.test('users and tokens by command', async (t) => {
   t.matchStrict(await kvorum('user delete ann'), { exit: 6, stderr: /No user with the role admin/ });
   t.hasStrict(await kvorum('user delete shop'), { stdout: 'user shop deleted\n' });
 
+  const acl = join(folder, 'users.acl');
+  writeFileSync(
+    acl,
+    '\ufeff# Saved on Windows\r\nuser default on nopass ~* +@all\r\nuser app on >pw ~x +get\r\n',
+    'utf16le',
+  );
+  const app = { ...node, KVORUM_USER: 'app', KVORUM_PASSWORD: 'pw' };
+  t.matchStrict(await kvorum(`user load ${acl} --dry-run`), {
+    exit: 0,
+    stdout: /nothing was changed: 1 user would be loaded/,
+  });
+  t.hasStrict(await kvorum('get x', app), { exit: 2 });
+  t.matchStrict(await kvorum(`user load ${acl}`), {
+    exit: 0,
+    stdout: /app +~x resetchannels -@all \+get +yes +created/,
+    stderr: /^default is skipped/,
+  });
+  t.hasStrict(await kvorum('get x', app), { stdout: '1\n' });
+  t.matchStrict(await kvorum('user load ann:hunter2@localhost:1'), {
+    exit: 2,
+    stderr: /^(?!.*hunter2).*begins with redis:/,
+  });
+
   t.matchStrict(await kvorum(`user reset-admin ${join(folder, 'data', 'n1')} --name ann ${secret('again')}`, {}), {
     exit: 0,
   });

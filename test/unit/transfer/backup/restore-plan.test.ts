@@ -92,12 +92,27 @@ t.test('a cluster that has users gets none without --users, and is told which', 
   t.strictSame(plan(BACKUP, { target: BACKUP }), ['', ''], 'nothing is left out');
 });
 
+t.test('users with selectors are not restored to a cluster that would drop those', async (t) => {
+  const backup = {
+    protected: true,
+    access: access([ANN, { ...SHOP, selectors: [{ commands: ['+@all'], keys: [], channels: [] }] }]),
+  };
+  t.throws(() => plan(backup, {}), /The users shop need a cluster whose upgrade from 0.10 is finished/);
+  t.strictSame(plan(backup, { target: { protected: false, access: { ...access([]), takes_selectors: true } } }), [
+    'ann,shop',
+    '',
+  ]);
+});
+
 t.test('users of a backup are checked', async (t) => {
   t.strictSame(checkedUsers([{ ...ANN, created: 7 }, SHOP], [TOKEN]), { users: [ANN, SHOP], tokens: [TOKEN] });
   const passwords = [{ cost: 2 ** 30 }, { cost: 1000 }, { hash: base64(31) }, { salt: 5 }];
   const users = [
     null,
-    { ...ANN, name: 'a/b' },
+    { ...ANN, name: 5 },
+    { ...ANN, hashes: [{}] },
+    { ...ANN, nopass: 1 },
+    { ...ANN, selectors: [{ commands: ['get'], keys: [], channels: [] }] },
     { ...ANN, grants: [{ role: 'root' }] },
     { ...ANN, grants: [{ role: 'admin', keyspace: 'carts' }] },
     ...passwords.map((wrong) => ({ ...ANN, password: { ...PASSWORD, ...wrong } })),
