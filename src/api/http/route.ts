@@ -122,7 +122,7 @@ export function route<const F extends Fields = Fields>(
   path: string,
   { operation, perKeyspace, bodyBytes = 'small', ...declared }: Declaration<F>,
 ): RouteSpec {
-  const { bodyIs, conditional, description, handle, id, needs, open, response, summary, tag, uses } = declared;
+  const { bodyIs, conditional, description, handle, id, needs, open, response, summary, tag } = declared;
   const engineNeed = engineNeedOf(declared);
   const { isAudited = (needs === 'admin' || needs === 'backup') && method !== 'GET' } = declared;
   const fields: readonly (readonly [string, Described | Field<unknown>])[] = Object.entries(declared.fields ?? {});
@@ -176,8 +176,7 @@ export function route<const F extends Fields = Fields>(
       if (engineNeed !== undefined) refuseItemFields(exchange, body, keyspace, expires);
       for (const [name, read] of others) values[name] = read(exchange, body, keyspace);
       if (needs === 'read' || needs === 'write') {
-        const used = (): readonly Used[] =>
-          [assertDefined(uses, 'the route states its use')(values as ValuesOf<F>)].flat();
+        const used = (): readonly Used[] => usedBy(declared, values as ValuesOf<F>);
         exchange.checkRights = () => {
           if (exchange.principal.unlimited) return;
           for (const each of used()) checkUse(exchange, keyspace, each);
@@ -192,6 +191,10 @@ export function route<const F extends Fields = Fields>(
       runUnwritten(exchange, keyspace, needs === 'write' && adds, run);
     },
   };
+}
+
+function usedBy<F>({ uses }: Pick<Declaration<F>, 'uses'>, values: ValuesOf<F>): readonly Used[] {
+  return [assertDefined(uses, 'a route on keys states what it stands for')(values)].flat();
 }
 
 /** Resets the idle times (OBJECT IDLETIME) of the keys that a request names, and tells its trace of them. */

@@ -115,7 +115,7 @@ export const TRACKING_PROTOCOL_MUTANTS: readonly Mutant[] = [
     ...UNIT,
     name: 'revoked-keys-stay-cached',
     title: 'a client keeps keys of whose changes it is no longer told',
-    edits: [edit('api/resp/tracking/tracker', '!isDeepStrictEqual(before, this.#grants)', 'false')],
+    edits: [edit('api/resp/tracking/tracker', '!isDeepStrictEqual(before.selectors, this.#rights.selectors)', 'false')],
   },
   {
     ...UNIT,
