@@ -12,6 +12,8 @@ export interface WriteCounters {
   readonly isCutOff: boolean;
   /** The replication id of a replica. Another one can mean a full sync, which replaces all keys and moves no counter. */
   readonly followed: string | undefined;
+  /** The revisions and clocks of a Kvorum replica's keyspaces. Its other counters miss the writes of the other replicas' clients. */
+  readonly revisions: string;
 }
 
 export type Stillness = 'still' | 'written' | 'cut off' | 'unknown';
@@ -30,6 +32,11 @@ export async function writeCountersOf(address: RedisAddress, silenceMs: number):
       calls: calls.length === 0 ? null : new Map(calls),
       isCutOff: info.get('master_link_status') === 'down',
       followed: info.get('role') === 'slave' ? info.get('master_replid') : undefined,
+      revisions: [...info]
+        .flatMap(([name, text]) =>
+          name.startsWith('keyspace_') ? (/\b(revision|clock)=\d+/.exec(text)?.[0] ?? []) : [],
+        )
+        .join(),
     };
   } finally {
     redis.close();
@@ -42,6 +49,7 @@ export async function writeCountersOf(address: RedisAddress, silenceMs: number):
  */
 export async function stillnessOf(before: WriteCounters, after: WriteCounters): Promise<Stillness> {
   if (before.isCutOff || after.isCutOff || before.followed !== after.followed) return 'cut off';
+  if (before.revisions !== after.revisions) return 'written';
   const areComparable = before.changes !== undefined && before.epoch === after.epoch;
   // A server that makes each write durable, such as Kvorum, always reports 0 changes.
   const isCounting = before.changes !== '0' || after.calls === null;
