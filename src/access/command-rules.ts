@@ -5,9 +5,11 @@ import { isInCategory } from './command-catalog.js';
 /** True if the rule, whatever its sign, names the command, its container, or a category of either. */
 export function isAbout(rule: string, command: string): boolean {
   const target = rule.slice(1);
-  const [container = command] = command.split('|', 1);
-  if (!target.startsWith('@')) return target === command || target === container;
-  return target === '@all' || [command, container].some((name) => isInCategory(name, target.slice(1)));
+  if (target === '@all' || target === command) return true;
+  const at = command.indexOf('|');
+  const container = at === -1 ? command : command.slice(0, at);
+  if (!target.startsWith('@')) return target === container;
+  return isInCategory(command, target.slice(1)) || isInCategory(container, target.slice(1));
 }
 
 export function allows(rules: readonly string[], command: string): boolean {
@@ -29,7 +31,7 @@ export function isAllowedAtAll(rules: readonly string[], command: string): boole
 /** Appends rules. Each drops the earlier ones with its name or with a subcommand of that name, as in Redis' listing. */
 export function withRules(rules: readonly string[], ...added: readonly string[]): readonly string[] {
   const isReplaced = (earlier: string, name: string): boolean =>
-    name === '@all' || `${earlier}|`.startsWith(`${name}|`, 1);
+    name === '@all' || (earlier.startsWith(name, 1) && (earlier[name.length + 1] ?? '|') === '|');
   return added.reduce((before, rule) => [...before.filter((each) => !isReplaced(each, rule.slice(1))), rule], rules);
 }
 

@@ -1,5 +1,5 @@
 import { KvorumError } from '../base/errors/error.js';
-import { isBackupGrant, type Grant } from './grants.js';
+import { isAdmin, isBackupGrant, type Grant } from './grants.js';
 import { Rights } from './rights.js';
 import { selectorsOf } from './role-selectors.js';
 import type { Password, PasswordHash } from './secrets.js';
@@ -64,7 +64,8 @@ export function withPasswords({ hashes: _before, ...user }: User, passwords: rea
 
 /** True if the user can log in by password, and has all commands and keys. */
 export function managesUsers(user: User): boolean {
-  return user.disabled !== true && passwordsOf(user).length > 0 && new Rights(selectorsOf(user)).isAdmin;
+  const mayBe = user.disabled !== true && (isAdmin(user.grants) || user.selectors !== undefined);
+  return mayBe && passwordsOf(user).length > 0 && new Rights(selectorsOf(user)).isAdmin;
 }
 
 /** True if the user has a field that release 0.10 would ignore. */

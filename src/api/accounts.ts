@@ -14,8 +14,8 @@ export function unstoredAccount({ anonymousRole: role, isOpen }: AccessControl, 
 
 /** All accounts, in the order of their names. */
 export function accountsOf(access: AccessControl): readonly Account[] {
-  const tokens = new Map<string, Token[]>();
-  for (const token of access.tokens) tokens.set(token.user, [...(tokens.get(token.user) ?? []), token]);
+  const tokens = new Map<string, Token[]>(access.users.map(({ name }) => [name, []]));
+  for (const token of access.tokens) tokens.get(token.user)?.push(token);
   const stored = access.users.map((user) => ({ user, tokens: tokens.get(user.name) ?? [] }));
   const all = stored.some(({ user }) => user.name === DEFAULT_USER)
     ? stored
