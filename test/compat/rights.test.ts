@@ -230,7 +230,7 @@ t.test('a rolling upgrade changes no verdict', async (t) => {
     (
       await resp(id, [
         ['auth', 'admin', PASSWORD],
-        ['acl', 'setuser', 'u1', ...rules.split(' ')],
+        ['acl', 'setuser', `u${FIRST_SEED}`, ...rules.split(' ')],
       ])
     )[1];
 
@@ -241,7 +241,7 @@ t.test('a rolling upgrade changes no verdict', async (t) => {
   await compareAt('n2', 'older, behind an upgraded leader');
   t.equal(await setUser('n1', '>first-password'), '+OK\r\n');
   t.strictSame(
-    await resp('n2', [['auth', 'u1', 'first-password']]),
+    await resp('n2', [['auth', `u${FIRST_SEED}`, 'first-password']]),
     ['+OK\r\n'],
     'an older replica reads the new password',
   );
@@ -257,8 +257,8 @@ t.test('a rolling upgrade changes no verdict', async (t) => {
   t.equal(await setUser('n1', '>second-password'), '+OK\r\n');
   t.strictSame(
     await resp('n2', [
-      ['auth', 'u1', 'first-password'],
-      ['auth', 'u1', 'second-password'],
+      ['auth', `u${FIRST_SEED}`, 'first-password'],
+      ['auth', `u${FIRST_SEED}`, 'second-password'],
     ]),
     ['+OK\r\n', '+OK\r\n'],
   );
