@@ -2,6 +2,8 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import t, { type Test } from 'tap';
+import { OFFERED_COMMANDS } from '../../../src/access/command-catalog.js';
+import { allows } from '../../../src/access/command-rules.js';
 import { run, type Outcome } from '../../cli/program.js';
 import { TestCluster } from '../../cluster/test-cluster.js';
 import { testDirectory } from '../../fixtures/test-directory.js';
@@ -17,6 +19,19 @@ t.setTimeout(300_000);
 
 function linesOf(text: string): string[] {
   return text.trimEnd().split('\n').sort();
+}
+
+/** The users of ACL LIST with their keys, channels and allowed commands. The order of the rules and the secrets differ between releases. */
+function usersIn(list = ''): readonly string[] {
+  return Array.from(list.matchAll(/^user (\S+ o\w+) (.*)/gm), ([, head = '', text = '']) => {
+    const rules = text.split(' ');
+    const commands = rules.filter((rule) => /^[+-]/.test(rule));
+    return [
+      head,
+      ...rules.filter((rule) => /^[~%&(]/.test(rule)),
+      ...OFFERED_COMMANDS.filter((name) => allows(commands, name)),
+    ].join(' ');
+  }).sort();
 }
 
 async function started(t: Test, folder: string, settings: object, replicas: number): Promise<TestCluster> {
@@ -37,9 +52,11 @@ for (const release of RELEASES.slice(RELEASES.indexOf('9e2ce8c4d'))) {
     if (exit !== 0) throw new Error(`exit code ${exit}: ${stderr}`);
     return stdout;
   };
-  // ACL LIST has the users in the order in which the replica has learned of them.
-  const checkRights = async (t: Test, cluster: TestCluster): Promise<void> =>
-    void t.strictSame((await rightsOf(cluster)).map(linesOf), facts.rights.map(linesOf));
+  const checkRights = async (t: Test, cluster: TestCluster): Promise<void> => {
+    const [list, ...replies] = await rightsOf(cluster);
+    t.equal(usersIn(list).length, 4);
+    t.strictSame([usersIn(list), replies], [usersIn(facts.rights[0]), facts.rights.slice(1)]);
+  };
 
   t.test(`${release}: the archive is sound, and exports the state after each step`, async (t) => {
     t.strictSame(JSON.parse(await output('archive', 'verify', 'target', '-o', 'json')).damage, []);
