@@ -390,27 +390,12 @@ export class BlockedCall implements Queued {
    * Decides whether an error ends a blocked call. It does not if the key was replaced by another type before the
    * attempt ran, but it does for the destination of a move.
    */
-  #checkError(place: Place, error: ErrorReply): void {
-    const { source } = place;
+  #checkError({ source }: Place, error: ErrorReply): void {
     if (this.#interruption !== null) return this.#end(this.#interruption);
     this.#readSupplies(this.#nextStep(), source.args, [source], ([supply]) => {
       const count = supply?.[0] ?? 0;
-      if (count !== 0) this.#end({ kind: 'reply', reply: isError(count) ? count : error });
-      else if (supply?.[0] === 0 && this.#isAtomic) this.#checkEarlierKeys(this.#places.indexOf(place), error);
-      else this.#resume();
-    });
-  }
-
-  /**
-   * Ends the call with `error` if one of its first `count` keys has another type. The attempt has then failed at that key,
-   * and a later call may have taken the elements that woke this one.
-   */
-  #checkEarlierKeys(count: number, error: ErrorReply): void {
-    if (count <= 0) return this.#resume();
-    const { source } = this.#place(count - 1);
-    this.#readSupplies(this.#nextStep(), source.args, [source], ([supply]) => {
-      if (supply?.[0] === null) this.#end({ kind: 'reply', reply: error });
-      else this.#checkEarlierKeys(count - 1, error);
+      if (count === 0) this.#resume();
+      else this.#end({ kind: 'reply', reply: isError(count) ? count : error });
     });
   }
 

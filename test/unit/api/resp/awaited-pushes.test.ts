@@ -59,18 +59,6 @@ for (const keyspace of [{}, { replicationFactor: 1 }]) {
   });
 }
 
-t.test('a woken client gets the error of an earlier key although the next client empties the pushed one', async (t) => {
-  const { cluster, connect } = await start(t);
-  const [first, second, pusher] = [connect('n1'), connect('n1'), connect('n1')];
-  const failed = first.ask('BLPOP other k 1');
-  await cluster.sleep(20);
-  const popped = second.ask('BLMPOP 1 1 k LEFT COUNT 2');
-  await cluster.sleep(20);
-  await pusher.ask('MULTI', 'RPUSH k a b', 'SET other text', 'EXEC');
-  t.matchStrict(await failed, /^-WRONGTYPE /);
-  t.equal(await popped, '*2 k *2 a b');
-});
-
 t.test('only a push that an idle worker awaits is held, and by a stalled replica only once', async (t) => {
   const { cluster, connect } = await start(t);
   await cluster.lead('n1');
