@@ -24,6 +24,8 @@ export interface Difference {
   readonly omitsWatched?: (words: Words, reference: Reference) => boolean;
   /** Whether the replies of a waiter show that the servers now have different data, which ends the comparison. */
   readonly diverges?: (ours: Tree, theirs: Tree) => boolean;
+  /** The error with which the reference may end a wait that goes on here, which also ends the comparison. */
+  readonly waitsThrough?: RegExp;
   /** Rewrites the events of a key, of either server. */
   readonly events?: (names: string) => string;
 }
@@ -176,6 +178,11 @@ export const DIFFERENCES: readonly Difference[] = [
     commands: 'xinfo',
     text: 'The `lag` of a group that is behind all entries of a stream is the length of the stream, whatever `entries-read` says, as in Redis 7.4.',
     same: (ours, theirs) => after(withoutTimes)(withTheirLags(ours, theirs), theirs),
+  },
+  {
+    commands: 'blpop brpop blmpop bzpopmin bzpopmax bzmpop',
+    text: 'A client whose earlier key has changed its type may wait on without `WRONGTYPE` if the next client takes the whole push.',
+    waitsThrough: /^-WRONGTYPE/,
   },
   {
     commands: 'getex',

@@ -86,11 +86,17 @@ function byChannel(shape: Shape, { messages }: Transcript): ReadonlyMap<string, 
 
 /** The first step after which a permitted difference has left the servers with different data; Infinity if none has. */
 function divergingStep({ shape, steps }: Session, ours: Transcript, theirs: Transcript): number {
-  const waits = steps.flatMap(({ by, requests }) => (by.startsWith('waiter') ? requests : []));
-  const found = waits.flatMap((request) => {
+  const waits = steps.flatMap(({ by, requests }, step) =>
+    by.startsWith('waiter') ? requests.map((request) => ({ request, step })) : [],
+  );
+  const found = waits.flatMap(({ request, step }) => {
     const [one, other] = [ours.answers.get(request), theirs.answers.get(request)];
-    if (one === undefined || other === undefined) return [];
-    return rowsOf(shape, namesIn(request)).some(({ diverges }) => diverges?.(one.reply, other.reply)) ? one.step : [];
+    if (other === undefined) return [];
+    const rows = rowsOf(shape, namesIn(request));
+    const waitsOn = other.step > step && (one?.step ?? Infinity) > other.step;
+    if (waitsOn && rows.some(({ waitsThrough }) => waitsThrough?.test(other.reply.head))) return other.step;
+    if (one === undefined) return [];
+    return rows.some(({ diverges }) => diverges?.(one.reply, other.reply)) ? one.step : [];
   });
   return Math.min(theirs.strandingStep, ...found);
 }
