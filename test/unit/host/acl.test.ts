@@ -83,6 +83,8 @@ t.test('an HTTP route takes the commands and keys that it stands for', async (t)
   t.strictSame(await allowed('getter'), [1]);
   t.strictSame(await allowed('logger'), [0]);
   t.strictSame(await allowed('agent'), [6]);
+  await admin('ACL SETUSER agent -info +info|server');
+  t.strictSame(await allowed('agent'), [], 'one section of INFO gives no metrics');
   const inDatabases = async (rules: string): Promise<number[]> => {
     await admin(`ACL SETUSER getter ${rules}`);
     return [

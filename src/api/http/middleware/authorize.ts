@@ -151,7 +151,7 @@ function refusalOf(access: AccessControl, principal: Principal, needs: Need): Kv
   if (principal.unlimited || needs === 'nothing' || (needs === 'metrics' && access.openMetrics)) return null;
   if (principal.isNobody || access.isDisabled(principal)) return new KvorumError('unauthenticated');
   const { entitlement, rights } = principal;
-  if (needs === 'metrics' && !rights.mayRun('info'))
+  if (needs === 'metrics' && rights.denialOf('', { name: 'info' }) !== null)
     return new KvorumError('forbidden', 'The user is denied the command INFO, and so this request');
   if (rights.isAdmin || (needs === 'backup' ? entitlement.backsUp : needs !== 'admin')) return null;
   // These routes stand for all commands on all keys: they could lift a denial, or drop and overwrite a keyspace.
