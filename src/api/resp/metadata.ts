@@ -1,14 +1,11 @@
 import type { CallSpec } from '../../commands/definition.js';
 import type { Description, Facts } from '../../commands/facts.js';
-import type { Positions } from '../../commands/syntax.js';
 import type { Request } from './request.js';
 
 /** The metadata of a command that is served over the Redis protocol, without its handlers (commands/command.ts). */
 export interface CommandMetadata extends Facts, Partial<Pick<CallSpec, 'blocks' | 'work' | 'writes'>> {
-  /** The role that the command needs for its keys, or for all keys if it names none. By default the flags decide. */
-  readonly takes?: 'read' | 'write';
-  /** The channels in the arguments, and the role that the command needs for them. */
-  readonly channels?: { readonly at: Positions; readonly role: 'read' | 'write'; readonly arePatterns?: boolean };
+  /** Marks a command without the flag `write` whose effect other clients may see: a script or a message. */
+  readonly hasEffect?: true;
   /** The work of this server command is bounded, so a transaction may hold any number of them. */
   readonly isCheap?: boolean;
   readonly subcommands?: readonly Description[];
@@ -36,8 +33,8 @@ export function needsMemory(command: CommandMetadata, request: Request): boolean
 }
 
 /** True if other clients may see an effect of the command: it changes keys, publishes, or runs a script. */
-export function writes({ channels, flags, takes, writes: isLogged }: CommandMetadata): boolean {
-  return isLogged === true || flags.includes('write') || takes === 'write' || channels?.role === 'write';
+export function writes({ flags, hasEffect, writes: isLogged }: CommandMetadata): boolean {
+  return isLogged === true || flags.includes('write') || hasEffect === true;
 }
 
 /** True if a read counts as a use of its keys, for eviction and idle times. `noTouch` is the client's mode. */

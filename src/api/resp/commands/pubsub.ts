@@ -206,7 +206,7 @@ const SUBCOMMANDS: readonly Subcommand[] = [
 
 /** Pub/sub commands are barriers, so that replies and messages stay in one order. */
 function command(
-  facts: Pick<LocalCommand, 'name' | 'arity' | 'arguments' | 'channels' | 'since' | 'summary' | 'run'>,
+  facts: Pick<LocalCommand, 'name' | 'arity' | 'arguments' | 'hasEffect' | 'since' | 'summary' | 'run'>,
 ): LocalCommand {
   return {
     kind: 'barrier',
@@ -230,7 +230,6 @@ export const PUBSUB_COMMANDS: readonly RespCommand[] = [
     name: 'subscribe',
     arity: -2,
     arguments: [multiple(string('channel'))],
-    channels: { at: [1, -1, 1], role: 'read' },
     since: '2.0.0',
     summary: 'Listen for messages published to the given channels',
     run: subscribe('channel'),
@@ -247,7 +246,6 @@ export const PUBSUB_COMMANDS: readonly RespCommand[] = [
     name: 'psubscribe',
     arity: -2,
     arguments: [multiple(pattern('pattern'))],
-    channels: { at: [1, -1, 1], role: 'read', arePatterns: true },
     since: '2.0.0',
     summary: 'Listen for messages published to channels matching the given patterns',
     run: subscribe('pattern'),
@@ -265,7 +263,6 @@ export const PUBSUB_COMMANDS: readonly RespCommand[] = [
       name: 'ssubscribe',
       arity: -2,
       arguments: [multiple(string('shardchannel'))],
-      channels: { at: [1, -1, 1], role: 'read' },
       since: '7.0.0',
       summary: 'Listen for messages published to the given shard channels',
       run: subscribe('shard'),
@@ -288,7 +285,7 @@ export const PUBSUB_COMMANDS: readonly RespCommand[] = [
       name: 'publish',
       arity: 3,
       arguments: [string('channel'), string('message')],
-      channels: { at: [1, 1, 1], role: 'write' },
+      hasEffect: true,
       since: '2.0.0',
       summary: 'Post a message to a channel',
       run: publish('channel'),
@@ -300,7 +297,7 @@ export const PUBSUB_COMMANDS: readonly RespCommand[] = [
       name: 'spublish',
       arity: 3,
       arguments: [string('shardchannel'), string('message')],
-      channels: { at: [1, 1, 1], role: 'write' },
+      hasEffect: true,
       since: '7.0.0',
       summary: 'Post a message to a shard channel',
       run: publish('shard'),

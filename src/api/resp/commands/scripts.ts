@@ -187,8 +187,7 @@ export function running(name: string, since: string, summary: string, callOf = c
   return {
     ...FACTS,
     name,
-    // A script may use keys that it does not declare.
-    takes: 'write',
+    hasEffect: true,
     kind: 'write',
     arguments: argumentsOf(name, 'RW access update'),
     since,
@@ -390,7 +389,7 @@ export const SCRIPT_COMMANDS: readonly RespCommand[] = [
   { ...reading('evalsha_ro', 'Execute a read-only Lua script server side'), before: beforeEvalSha },
   {
     ...SCRIPT,
-    takes: 'write',
+    hasEffect: true,
     kind: 'write',
     before: beforeScript,
     across: withoutKeyspace,

@@ -341,7 +341,6 @@ interface Watched {
 const WATCH: RespCommand = readCommand<Watched, Refusal | null>({
   ...FACTS,
   name: 'watch',
-  takes: 'read',
   kind: 'read',
   arity: -2,
   keys: [1, -1, 1],
