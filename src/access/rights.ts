@@ -44,7 +44,7 @@ export interface Denial {
   readonly at: number;
 }
 
-/** Of the denials by several selectors, Redis reports the one that has got furthest. */
+/** The checks in their order. If all selectors deny a request, Redis reports the denial by the latest check. */
 const REASONS = ['command', 'key', 'channel'];
 const PROGRESS_KEYS = 256;
 const NO_KEYS: readonly string[] = [];
@@ -92,7 +92,7 @@ class Pattern {
   }
 }
 
-/** What the command rules of a selector say about one command. */
+/** The verdict of a selector's command rules on one command. */
 interface Verdict {
   readonly isAllowed: boolean;
   readonly firstArguments: readonly string[];
